@@ -33,8 +33,8 @@ type comparison struct {
 	unanimous bool             // those of different agree with each other
 
 	// Replicas that a rollback has changed are never in different.
-	disputed       []string // such replicas with another checksum
-	equalsDisputed bool     // such a replica is in equal
+	changedByRollback []string // such replicas with another checksum
+	matchUnreliable   bool     // such a replica is in equal
 }
 
 // A verification is the last check of a binary on trial.
@@ -201,22 +201,18 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 		return ""
 	}
 
-	if len(result.different) == 0 {
-		if len(result.disputed) == 0 {
-			return ""
-		}
+	switch {
+	case len(result.different) > 0 && len(result.equal) > 0:
+		// An old member that agrees with this one shows that the release is not at fault.
+		others := strings.Join(result.different, " and ")
+		return "the state of " + others + " differs from that of the other members, and needs a repair"
+	case len(result.different) > 0:
+		m.recordFinding(findingOfDifference(result), unknownEntry)
+	case len(result.changedByRollback) > 0:
 		// A replica that a rollback has changed outvotes no release.
-		disputed := strings.Join(result.disputed, " and ")
-		return "its state differs from that of " + disputed + ", which a rollback has changed"
+		others := strings.Join(result.changedByRollback, " and ")
+		return "its state differs from that of " + others + ", which a rollback has changed"
 	}
-
-	// An old member that agrees with this one shows that the release is not at fault.
-	if len(result.equal) > 0 {
-		different := strings.Join(result.different, " and ")
-		return "the state of " + different + " differs from that of the other members, and needs a repair"
-	}
-
-	m.recordFinding(findingOfDifference(result), unknownEntry)
 	return ""
 }
 
@@ -255,16 +251,9 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 
 	// The write of a random marker to the record will identify the log position. Every member must expect it first.
 	marker := guard.NewID(16)
-	var witnesses []cluster.Member
-	var unanswered error
-	for _, reply := range m.askWitnesses(ctx, peer.Question{Expect: marker}) {
-		unanswered = errors.Join(unanswered, reply.Err)
-		if reply.Checksums && include(reply) {
-			witnesses = append(witnesses, reply.Member)
-		}
-	}
+	witnesses, announceErr := m.announceMarker(ctx, marker, include)
 	if len(witnesses) == 0 {
-		return comparison{}, unanswered
+		return comparison{}, announceErr
 	}
 	m.sums.Expect(marker)
 
@@ -276,7 +265,32 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 		return comparison{}, fmt.Errorf("this member: %w", err)
 	}
 
-	var answers []peer.Reply
+	answers, askErr := m.askForChecksums(ctx, witnesses, marker)
+	result := m.tally(own, answers)
+	conclusive := len(result.equal) > 0 || len(result.different) >= limits.ChecksumWitnesses
+	if conclusive { // the missing answers would change nothing
+		return result, nil
+	}
+	return result, errors.Join(announceErr, askErr)
+}
+
+// announceMarker tells the other voters to expect marker in the log. It returns those that have checksums and that
+// include selects, and the errors of those that have not answered.
+func (m *Monitor) announceMarker(ctx context.Context, marker string,
+	include func(peer.Reply) bool) (witnesses []cluster.Member, unanswered error) {
+	for _, reply := range m.askWitnesses(ctx, peer.Question{Expect: marker}) {
+		unanswered = errors.Join(unanswered, reply.Err)
+		if reply.Checksums && include(reply) {
+			witnesses = append(witnesses, reply.Member)
+		}
+	}
+	return witnesses, unanswered
+}
+
+// askForChecksums asks witnesses for their checksums at the log position of marker. It returns the answers, and the
+// errors of those that have not answered.
+func (m *Monitor) askForChecksums(ctx context.Context, witnesses []cluster.Member,
+	marker string) (answers []peer.Reply, unanswered error) {
 	for _, reply := range m.c.Peers.Question(ctx, witnesses, peer.Question{Checksum: marker}) {
 		if reply.Err != nil {
 			unanswered = errors.Join(unanswered, reply.Err)
@@ -284,13 +298,7 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 		}
 		answers = append(answers, reply)
 	}
-
-	result := m.tally(own, answers)
-	conclusive := len(result.equal) > 0 || len(result.different) >= limits.ChecksumWitnesses
-	if conclusive { // the missing answers would change nothing
-		return result, nil
-	}
-	return result, unanswered
+	return answers, unanswered
 }
 
 // writeMarker writes marker to the record, which puts it into the log.
@@ -315,11 +323,11 @@ func (m *Monitor) tally(own replica.Checksum, replies []peer.Reply) comparison {
 				"member", id, "scheme", reply.Checksum.Scheme, "own", own.Scheme)
 		case bytes.Equal(reply.Checksum.Sum, own.Sum):
 			result.equal = append(result.equal, id)
-			if reply.Disputed {
-				result.equalsDisputed = true
+			if reply.Disputed { // a rollback has changed that replica, so it confirms nothing
+				result.matchUnreliable = true
 			}
 		case reply.Disputed:
-			result.disputed = append(result.disputed, id)
+			result.changedByRollback = append(result.changedByRollback, id)
 		default:
 			result.different = append(result.different, id)
 			differentSums = append(differentSums, reply.Checksum.Sum)

@@ -64,13 +64,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	}
 
 	own := m.observer.Rejections()
-	var witnesses []replica.Rejections
-	caughtUp := false
-	if len(own.Indexes) > 0 {
-		witnesses = undisputedRejections(m.witnessesOfRejections(ctx))
-		latest := own.Indexes[len(own.Indexes)-1]
-		caughtUp = slices.ContainsFunc(witnesses, func(w replica.Rejections) bool { return w.Last >= latest })
-	}
+	witnesses, lagging := m.rejectionsOfWitnesses(ctx, own.Indexes)
 
 	// Both results are log indexes, or 0: of a rejected entry that a witness has applied, and of one that a witness has
 	// rejected too.
@@ -83,7 +77,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	case shared > m.shared:
 		// An entry that another member also rejects does not count.
 		m.shared = shared
-	case len(witnesses) > 0 && !caughtUp:
+	case lagging:
 		// The others have not reached the entry yet, so the next call asks again.
 		return 0
 	default:
@@ -92,6 +86,18 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 
 	m.settled = failed
 	return unwitnessed
+}
+
+// rejectionsOfWitnesses returns the log entries that the witnesses have rejected, for comparison with own, the indexes
+// that this member has rejected. lagging reports that there are witnesses, but none has reached the last of own yet.
+func (m *Monitor) rejectionsOfWitnesses(ctx context.Context, own []uint64) (_ []replica.Rejections, lagging bool) {
+	if len(own) == 0 {
+		return nil, false
+	}
+	witnesses := undisputedRejections(m.witnessesOfRejections(ctx))
+	latest := own[len(own)-1]
+	caughtUp := slices.ContainsFunc(witnesses, func(w replica.Rejections) bool { return w.Last >= latest })
+	return witnesses, len(witnesses) > 0 && !caughtUp
 }
 
 // undisputedRejections returns the rejections in replies, except those of replicas that a rollback has changed.
@@ -120,23 +126,23 @@ func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	leftOnOldBinary := m.mixed != ""
 	m.mu.Unlock()
 
-	// Any witness counts for a new binary that is being judged, and for an old one that follows an upgraded leader.
 	upgraded := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()
 	underTest := working || m.c.Started.OnTrial()
-	judged := upgraded && underTest
-	if following || judged {
+	switch {
+	case following, upgraded && underTest:
+		// Any witness counts for an old binary that follows an upgraded leader, and for a new one that is being judged.
 		return m.askWitnesses(ctx, peer.Question{})
-	}
-	if !restored && !leftOnOldBinary {
-		return nil
-	}
 
-	// This binary is an old one, which a rollback has restored or an unfinished upgrade has left. Only newer members
-	// count, because members with the same old binary would reject the same entries.
-	newer := m.onOtherVersion(m.askWitnesses(ctx, peer.Question{}))
-	newerLeads := slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Member.Leader })
-	if restored || newerLeads {
-		return newer
+	case restored:
+		// Only newer members count, because members with the same old binary would reject the same entries.
+		return m.onOtherVersion(m.askWitnesses(ctx, peer.Question{}))
+
+	case leftOnOldBinary:
+		// The same holds after an unfinished upgrade, but only while a newer member leads, and so writes the entries.
+		newer := m.onOtherVersion(m.askWitnesses(ctx, peer.Question{}))
+		if slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Member.Leader }) {
+			return newer
+		}
 	}
 	return nil
 }

@@ -70,67 +70,93 @@ func (m *Monitor) compareAfterRollback(ctx context.Context) (warning string) {
 		return "" // the newer version damages replicas, so it is no reference
 	}
 	newer = slices.DeleteFunc(newer, isDamaged)
-	lastMember := len(newer) == 0
 
 	m.checking.Lock()
 	m.checkRejections(ctx)
 	m.checking.Unlock()
 
-	// Checksums decide, if the application has them.
-	var result comparison
-	var compareErr error
-	if m.sums.Checksums() {
-		include := func(reply peer.Reply) bool { return lastMember || m.runsOtherVersion(reply) }
-		result, compareErr = m.compareWithRetries(ctx, include)
+	if len(newer) == 0 {
+		return m.compareWithRestored(ctx, voters)
 	}
-	if m.decideByChecksums(ctx, result, voters, lastMember) {
+	return m.compareWithNewer(ctx, newer)
+}
+
+// compareWithNewer marks this restored replica as damaged if it differs from newer, the intact voters that still run
+// the newer version.
+func (m *Monitor) compareWithNewer(ctx context.Context, newer []peer.Reply) (warning string) {
+	result, err := m.compareIfSupported(ctx, m.runsOtherVersion)
+	if m.decideByChecksums(result) {
 		return ""
 	}
 
-	// Otherwise only the replay of the log can show lost writes.
-	compared := true
-	if lastMember {
-		warning = m.compareWithPredecessor(voters)
-	} else {
-		compared, warning = m.compareReplay(newer)
-	}
+	// Only the replay of the log can still show lost writes.
+	compared, warning := m.compareReplay(newer)
 	if warning != "" || m.Damaged() != "" {
 		return warning
 	}
-
-	if compareErr != nil || !compared {
-		m.c.Log.Warn("cannot compare the replicas after the rollback", "error", compareErr)
-		return "its state could not be compared with that of the other members within " +
-			limits.RollbackCheckTime.String()
+	if err != nil || !compared {
+		return m.warnUncompared(err)
 	}
 	return ""
 }
 
-// decideByChecksums records any damage that result, a comparison of checksums after a rollback, shows. It returns false
-// if result neither clears this replica nor shows damage. lastMember means that no intact voter runs the newer version.
-func (m *Monitor) decideByChecksums(ctx context.Context, result comparison, voters []peer.Reply, lastMember bool) bool {
-	// The last member was compared with restored replicas. These must agree with each other, even if the operator has
-	// accepted that they differ from the newer version.
-	differing := slices.Concat(result.different, result.disputed)
-	if lastMember && len(differing) > 0 && m.differenceAccepted() {
-		m.markMinority(ctx, voters, result.equal, differing)
-		return true
+// compareWithRestored compares the last member of a rollback with voters, which were restored before it, and has the
+// replicas that differ marked as damaged.
+func (m *Monitor) compareWithRestored(ctx context.Context, voters []peer.Reply) (warning string) {
+	result, err := m.compareIfSupported(ctx, anyVoter)
+
+	// Restored replicas must agree with each other, even if the operator has accepted that they differ from the newer
+	// version.
+	opponents := slices.Concat(result.different, result.changedByRollback)
+	if len(opponents) > 0 && m.differenceAccepted() {
+		m.markMinority(ctx, voters, result.equal, opponents)
+		return ""
+	}
+	if m.decideByChecksums(result) {
+		return ""
+	}
+	if m.othersDiffered(ctx) {
+		m.recordDamage("has changed the state of the other replicas, and may have changed this one", unknownEntry)
+		return ""
 	}
 
-	// An equal checksum clears this replica, unless the rollback has changed a replica with that checksum.
-	if len(result.equal) > 0 && !result.equalsDisputed {
-		return true
+	// Only the replay of the log can still show lost writes.
+	warning = m.compareWithPredecessor(voters)
+	if warning != "" || m.Damaged() != "" {
+		return warning
 	}
+	if err != nil {
+		return m.warnUncompared(err)
+	}
+	return ""
+}
 
+// compareIfSupported is like compareWithRetries, but returns the zero comparison if the application has no checksums.
+func (m *Monitor) compareIfSupported(ctx context.Context, include func(peer.Reply) bool) (comparison, error) {
+	if !m.sums.Checksums() {
+		return comparison{}, nil
+	}
+	return m.compareWithRetries(ctx, include)
+}
+
+// decideByChecksums reports whether result, a comparison of checksums after a rollback, either clears this replica or
+// shows damage. It records that damage.
+func (m *Monitor) decideByChecksums(result comparison) (decided bool) {
+	if len(result.equal) > 0 && !result.matchUnreliable {
+		return true // an intact replica confirms this one
+	}
 	if len(result.different) > 0 {
 		m.recordDamage(differsFrom(result.different), unknownEntry)
 		return true
 	}
-	if lastMember && m.othersDiffered(ctx) {
-		m.recordDamage("has changed the state of the other replicas, and may have changed this one", unknownEntry)
-		return true
-	}
 	return false
+}
+
+// warnUncompared logs that the comparison after a rollback has had no result, and returns the warning for the operator.
+// err may be nil.
+func (m *Monitor) warnUncompared(err error) (warning string) {
+	m.c.Log.Warn("cannot compare the replicas after the rollback", "error", err)
+	return "its state could not be compared with that of the other members within " + limits.RollbackCheckTime.String()
 }
 
 // differenceAccepted reports whether an operator has accepted that the rollback in progress changes the state.

@@ -78,16 +78,7 @@ func (m *Monitor) observeRun(v *decide.View) {
 		m.unchecked = restoredByRun && v.Local.OnTrial
 	}
 
-	// Note the unfinished upgrade, if any, that has left this member on its old binary, and whether the member has
-	// followed an upgraded leader in it.
-	m.followed = ""
-	if mixed.Followed {
-		m.followed = mixed.Run
-	}
-	m.mixed = mixed.Run
-	if v.Run.GoesBack() || v.Run.Kind == tracking.KindRollback { // the release is being left, and is no reference
-		m.mixed = ""
-	}
+	m.noteMixed(mixed, &v.Run)
 
 	// A new stage of the run renews the time for which snapshots are refused.
 	stage := v.TrialStage()
@@ -95,6 +86,20 @@ func (m *Monitor) observeRun(v *decide.View) {
 		m.postponed = time.Time{}
 	}
 	m.stage = stage
+}
+
+// noteMixed notes the unfinished upgrade, if any, that has left this member on its old binary, and whether the member
+// has followed an upgraded leader in it. run is the current run. The caller holds m.mu.
+func (m *Monitor) noteMixed(upgrade journal.Mixed, run *tracking.Run) {
+	m.followed = ""
+	if upgrade.Followed {
+		m.followed = upgrade.Run
+	}
+
+	m.mixed = upgrade.Run
+	if run.GoesBack() || run.Kind == tracking.KindRollback { // the release is being left, and is no reference
+		m.mixed = ""
+	}
 }
 
 // isUnproven reports whether an upgrade has installed the running binary, and it has not run on all members yet.

@@ -62,24 +62,7 @@ func (p *Checker) Stalled() bool {
 // Check tests whether this member can catch up with the log in time, and stores the result for Stalled. If it returns
 // an error, the check was inconclusive, and the stored result is unchanged.
 func (p *Checker) Check(ctx context.Context) error {
-	syncCtx, cancelSync := wait.Within(ctx, limits.SyncTimeout)
-	defer cancelSync()
-	syncErr := p.c.Cluster.Sync(syncCtx)
-
-	readCtx, cancelRead := wait.Within(ctx, limits.SyncTimeout/2)
-	defer cancelRead()
-	_, err := p.c.Record.Revision(readCtx)
-
-	// Only a timeout of Sync, while the record is readable, is a sign of a stall. After any other failure the fault may
-	// lie elsewhere, and err is set.
-	if err == nil && syncErr != nil {
-		timedOut := syncCtx.Err() != nil
-		if timedOut {
-			syncErr = p.c.Cluster.Sync(readCtx) // try once more, since an election may have ended just now
-		} else {
-			err = syncErr
-		}
-	}
+	stall, err := p.detectStall(ctx)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -88,16 +71,38 @@ func (p *Checker) Check(ctx context.Context) error {
 		return err // the check has shown nothing
 	}
 
-	stalled := syncErr != nil
+	stalled := stall != nil
 	if stalled == p.stalled {
 		return nil
 	}
 	p.stalled = stalled
 	if stalled {
-		p.c.Log.Warn("this member has stopped applying the log", "error", syncErr)
+		p.c.Log.Warn("this member has stopped applying the log", "error", stall)
 	}
 	p.c.Record.Wake()
 	return nil
+}
+
+// detectStall has this member catch up with the log. Only a timeout of that, while the record is readable, is a sign of
+// a stall, and is returned as stall. After any other failure the fault may lie elsewhere, and inconclusive is set.
+func (p *Checker) detectStall(ctx context.Context) (stall, inconclusive error) {
+	syncCtx, cancelSync := wait.Within(ctx, limits.SyncTimeout)
+	defer cancelSync()
+	syncErr := p.c.Cluster.Sync(syncCtx)
+
+	readCtx, cancelRead := wait.Within(ctx, limits.SyncTimeout/2)
+	defer cancelRead()
+	if _, err := p.c.Record.Revision(readCtx); err != nil {
+		return nil, err
+	}
+
+	if syncErr == nil {
+		return nil, nil
+	}
+	if timedOut := syncCtx.Err() != nil; timedOut {
+		return p.c.Cluster.Sync(readCtx), nil // try once more, since an election may have ended just now
+	}
+	return nil, syncErr
 }
 
 // Observe periodically checks, during a run, whether this follower has stopped applying the log. Only the control loop

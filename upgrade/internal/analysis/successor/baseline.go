@@ -105,11 +105,7 @@ func (m *Monitor) Question(v decide.View, transfer bool) peer.Question {
 		return question
 	}
 
-	current := journal.LeaderBaseline{Run: v.Run.ID, Version: v.Local.Version, Length: v.Run.Rules.MinHealthy}
-	if v.Run.Kind == tracking.KindRollback { // its watch outlasts a retry
-		current.Run = v.Run.Chain()
-	}
-	current.Baseline, current.Before = m.c.Canary.LeaderTraffic()
+	current := m.ownBaseline(&v)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -122,20 +118,38 @@ func (m *Monitor) Question(v decide.View, transfer bool) peer.Question {
 		current.Before = m.unfinished.Before
 	}
 
-	// The question carries m.sent, which is refreshed periodically, and a last time at the transfer. A leader discards
-	// its traffic when it loses leadership, so there is no refresh after the transfer, and none with a nil baseline.
-	due := transfer || time.Since(m.sentAt) >= resendInterval
-	refresh := due && current.Baseline != nil && !m.final
-	newRun := m.sent.Run != current.Run
-	if refresh || newRun {
+	if m.dueToSend(current, transfer) {
 		m.final = transfer
 		m.replaceSent(&v, current)
 	}
-
 	sent := m.sent
 	question.Traffic = &sent
 	m.keepUnfinished(question)
 	return question
+}
+
+// ownBaseline returns this member's current traffic as the leader, as a baseline for the run of v.
+func (m *Monitor) ownBaseline(v *decide.View) journal.LeaderBaseline {
+	own := journal.LeaderBaseline{Run: v.Run.ID, Version: v.Local.Version, Length: v.Run.Rules.MinHealthy}
+	if v.Run.Kind == tracking.KindRollback { // its watch outlasts a retry
+		own.Run = v.Run.Chain()
+	}
+	own.Baseline, own.Before = m.c.Canary.LeaderTraffic()
+	return own
+}
+
+// dueToSend reports whether current replaces m.sent, the baseline that questions carry. That happens periodically,
+// and a last time when a leadership transfer is announced. The caller holds m.mu.
+func (m *Monitor) dueToSend(current journal.LeaderBaseline, announcesTransfer bool) bool {
+	if current.Run != m.sent.Run {
+		return true // m.sent belongs to an earlier run
+	}
+
+	// A leader discards its traffic when it loses leadership, so what it has after the transfer is useless.
+	if m.final || current.Baseline == nil {
+		return false
+	}
+	return announcesTransfer || time.Since(m.sentAt) >= resendInterval
 }
 
 // replaceSent makes current the baseline that this member sends to its successors. The caller holds m.mu.

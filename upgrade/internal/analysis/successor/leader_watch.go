@@ -32,12 +32,22 @@ func (m *Monitor) updateWatch(v *decide.View) {
 	}
 
 	// The old leader's baseline contains request paths, so it is deleted once it is no longer needed.
-	alarmed := decide.Alarmed(&v.Run, v.Local.Version)
-	atRest := v.Run.Status == tracking.Finished && !m.c.Started.Observed() && !alarmed
-	unneeded := atRest || !v.Run.Committed.IsZero()
-	if state.OldLeader.Run != "" && unneeded {
+	if state.OldLeader.Run != "" && !m.needsOldBaseline(v) {
 		m.editJournal(func(j *journal.Journal) { j.OldLeader = journal.LeaderBaseline{} })
 	}
+}
+
+// needsOldBaseline reports whether this member may still be compared with the old leader's traffic.
+func (m *Monitor) needsOldBaseline(v *decide.View) bool {
+	if !v.Run.Committed.IsZero() {
+		return false // a commit ends every trial and watch
+	}
+	if v.Run.Status != tracking.Finished {
+		return true
+	}
+
+	// After its run, a trial lasts as long as the observation, or an alarm.
+	return m.c.Started.Observed() || decide.Alarmed(&v.Run, v.Local.Version)
 }
 
 // needsWatch reports whether the running binary must be watched as the leader. lastTurn is the analysis of this

@@ -81,38 +81,16 @@ func (m *Monitor) poll(ctx context.Context, trial *trial, poller *poller) (delay
 		return time.Second
 	}
 
-	// Without a quorum every leader fails.
-	leader := leaderOf(members)
-	leads := string(leader.ID) == m.c.Self && len(peer.Voters(members)) >= cluster.Needed(members)
+	// Without a quorum every leader fails, so such a leadership is not judged.
+	leads := string(leaderOf(members).ID) == m.c.Self && len(peer.Voters(members)) >= cluster.Needed(members)
 	if leads {
 		m.fetchBaseline(ctx, trial, members)
 	}
 
-	applies := poller.sync(ctx, m.c.Cluster, leads)
-	elapsed := min(time.Since(poller.at), pollAfterRun) // the process may have been frozen
-	poller.at = time.Now()
-
-	// The control loop may end or replace the trial whenever m.mu is not held.
-	m.mu.Lock()
-	if m.trial != trial {
-		m.mu.Unlock()
-		return 0
+	result, current := m.observeAndEvaluate(ctx, trial, poller, members, leads)
+	if !current {
+		return 0 // Run continues at once with the trial that has replaced this one, if any
 	}
-	trial.setLeads(leads, elapsed)
-	trial.applies = applies
-	m.mu.Unlock()
-
-	if leads {
-		m.observeTerm(ctx, trial, members, poller.hangs)
-	}
-
-	m.mu.Lock()
-	if m.trial != trial {
-		m.mu.Unlock()
-		return 0
-	}
-	result := m.evaluate(leader, poller.hangs)
-	m.mu.Unlock()
 	m.announce(result, poller)
 
 	if result.failure != "" && leads {
@@ -129,6 +107,36 @@ func (m *Monitor) poll(ctx context.Context, trial *trial, poller *poller) (delay
 		return pollPeriod(members)
 	}
 	return pollAfterRun
+}
+
+// observeAndEvaluate updates trial with this member's role and, if it leads, with its progress and its followers, and
+// then evaluates it. The control loop may end or replace the trial whenever m.mu is not held. If it has, current is
+// false and there is no result.
+func (m *Monitor) observeAndEvaluate(ctx context.Context, trial *trial, poller *poller, members []cluster.Member,
+	leads bool) (result pollResult, current bool) {
+	applies := poller.sync(ctx, m.c.Cluster, leads)
+	elapsed := min(time.Since(poller.at), pollAfterRun) // the process may have been frozen
+	poller.at = time.Now()
+
+	m.mu.Lock()
+	if m.trial != trial {
+		m.mu.Unlock()
+		return pollResult{}, false
+	}
+	trial.setLeads(leads, elapsed)
+	trial.applies = applies
+	m.mu.Unlock()
+
+	if leads {
+		m.observeTerm(ctx, trial, members, poller.hangs)
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.trial != trial {
+		return pollResult{}, false
+	}
+	return m.evaluate(leaderOf(members), poller.hangs), true
 }
 
 // evaluate updates the verdict of the trial after a poll, and decides what follows from it. hangs reports that this

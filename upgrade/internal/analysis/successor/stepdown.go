@@ -22,11 +22,30 @@ func (m *Monitor) fail(ctx context.Context, trial *trial, why string, members []
 		return
 	}
 
-	// Later polls call fail again until the transfer succeeds, but the failure is recorded only once.
-	m.mu.Lock()
-	isNew := trial.failure == "" && !trial.alarmOnly && m.trial == trial
+	irreversible := diverged || barred
+	isNew, stepsDown := m.recordFailureOnce(trial, why, irreversible)
 	if isNew {
-		if diverged || barred {
+		defer m.c.Wake()
+	}
+	if stepsDown && len(successors) > 0 {
+		err := m.stepDown(ctx, members, successors)
+		if err != nil && hangs {
+			err = m.abandonHungLeader(ctx, members, why, err)
+		}
+		if err != nil && ctx.Err() == nil {
+			m.c.Log.Warn("cannot give up leadership, retrying", "error", err)
+		}
+	}
+}
+
+// recordFailureOnce records and logs that the binary has failed trial because of why. Every poll reports the failure
+// again until leadership is transferred, so isNew is true only for the call that has recorded it. stepsDown reports
+// that the member must give up leadership.
+func (m *Monitor) recordFailureOnce(trial *trial, why string, irreversible bool) (isNew, stepsDown bool) {
+	m.mu.Lock()
+	isNew = m.trial == trial && trial.failure == "" && !trial.alarmOnly
+	if isNew {
+		if irreversible {
 			// The release cannot be rolled back, so the failure only raises the alarm.
 			trial.alarmOnly = true
 			trial.finding = trial.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
@@ -34,28 +53,25 @@ func (m *Monitor) fail(ctx context.Context, trial *trial, why string, members []
 			m.recordFailure(why)
 		}
 	}
-	stepsDown := trial.failure != ""
+	stepsDown = trial.failure != ""
 	route := trial.finding.Route
 	m.mu.Unlock()
 
 	if isNew {
 		m.c.Log.Error("this binary has failed as the leader", "which", why, "route", route, "steps_down", stepsDown)
-		defer m.c.Wake()
 	}
-	if !stepsDown || len(successors) == 0 {
-		return
-	}
+	return isNew, stepsDown
+}
 
-	// A leader that hangs and cannot transfer rolls back locally, provided that quorum holds without it.
-	err := m.stepDown(ctx, members, successors)
-	stuck := err != nil && hangs
-	if stuck && cluster.SafeToStop(members, cluster.MemberID(m.c.Self)) == nil {
-		m.c.Log.Error("cannot give up leadership, rolling back to the previous binary", "error", err)
-		err = m.c.Started.Abandon(ctx, why+" as the leader")
+// abandonHungLeader rolls this member back locally, because it hangs as the leader and its leadership transfer has
+// failed with transferErr. If the cluster would lose its quorum without this member, it only returns transferErr.
+func (m *Monitor) abandonHungLeader(ctx context.Context, members []cluster.Member, why string,
+	transferErr error) error {
+	if cluster.SafeToStop(members, cluster.MemberID(m.c.Self)) != nil {
+		return transferErr
 	}
-	if err != nil && ctx.Err() == nil {
-		m.c.Log.Warn("cannot give up leadership, retrying", "error", err)
-	}
+	m.c.Log.Error("cannot give up leadership, rolling back to the previous binary", "error", transferErr)
+	return m.c.Started.Abandon(ctx, why+" as the leader")
 }
 
 // recordFailure stores in the trial and the journal why this binary has failed as the leader. The caller holds m.mu.

@@ -41,31 +41,44 @@ func (m *Monitor) observeTerm(ctx context.Context, trial *trial, members []clust
 	wasWarming := updated.warming
 	updated.warming = !hasVerdict && m.warmsUp(ctx, &updated, warmUpLimit)
 
-	mayAskAgain := time.Since(updated.asked) >= askInterval
 	switch {
-	case updated.warming && mayAskAgain:
-		// Suspend canary analysis on all members during the warm-up, each time until after the next poll.
-		updated.asked = time.Now()
-		updated.followers = rule.Fine
-		m.excuseAll(ctx, members, pollPeriod(members)+pollAfterRun+askTimeout)
-	case wasWarming && !updated.warming:
-		// The warm-up is over, so the suspension ends at once.
+	case updated.warming:
+		m.excuseWarmUp(ctx, &updated, members)
+	case wasWarming:
+		// The warm-up is over, so the suspension of canary analysis ends at once.
 		m.excuseAll(ctx, members, time.Nanosecond)
-	case mayAskAgain && !finished:
+	case finished:
+		// The run has upgraded all members, so the followers are no longer asked.
+	case time.Since(updated.asked) >= askInterval:
 		updated.asked = time.Now()
 		updated.followers = m.askFollowers(ctx, members)
 	}
-
-	if updated.followers < rule.Degraded {
-		updated.failingSince = time.Time{}
-	} else if updated.failingSince.IsZero() {
-		updated.failingSince = time.Now()
-	}
+	updated.updateFailingSince()
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	trial.setTerm(updated)
 	trial.updateOutage(hangs)
+}
+
+// excuseWarmUp suspends canary analysis on all members until after the next poll, because the leader is warming up in
+// term. It contacts them at most once per askInterval.
+func (m *Monitor) excuseWarmUp(ctx context.Context, term *term, members []cluster.Member) {
+	if time.Since(term.asked) < askInterval {
+		return
+	}
+	term.asked = time.Now()
+	term.followers = rule.Fine
+	m.excuseAll(ctx, members, pollPeriod(members)+pollAfterRun+askTimeout)
+}
+
+// updateFailingSince notes the time at which the followers have begun to fail, and clears it once they have recovered.
+func (t *term) updateFailingSince() {
+	if t.followers < rule.Degraded {
+		t.failingSince = time.Time{}
+	} else if t.failingSince.IsZero() {
+		t.failingSince = time.Now()
+	}
 }
 
 // setTerm stores the state of the current term. The trial begins anew when the warm-up ends.

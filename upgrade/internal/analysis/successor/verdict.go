@@ -34,39 +34,20 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 		return tracking.VerdictFailed, t.failure
 	}
 
-	var previous string
-	if t.result != nil {
-		previous = t.result.Verdict
+	if why, degraded := t.whyDegraded(); degraded {
+		return tracking.VerdictDegraded, why
 	}
-	wasDegraded := previous == tracking.VerdictDegraded
-	undecided := t.inDoubt() || t.lacksEvidence()
-	pending := undecided && t.inRun()
-
-	// A change that an operator has accepted in advance must not shorten the trial.
-	acceptedInAdvance := t.overruled && t.finding.Accepted && !wasDegraded
-	deferred := acceptedInAdvance && pending
-	degraded := t.finding.Verdict == rule.Degraded && !deferred
-	failedWithoutRollback := t.finding.Verdict == rule.Failed && t.alarmOnly
-	if degraded || failedWithoutRollback {
-		return tracking.VerdictDegraded, t.finding.Text + ", as the leader"
-	}
-	if t.outage != "" {
-		return tracking.VerdictDegraded, t.outage + ", as the leader"
-	}
-
-	// A doubt keeps the last verdict, so that an alarm does not flap.
-	if wasDegraded && t.finding.Verdict == rule.Doubt {
-		return tracking.VerdictDegraded, t.result.Text
-	}
-
 	if t.watch {
 		return t.watchVerdict(after)
 	}
-	if pending {
-		return tracking.VerdictPending, "is on trial as the leader"
-	}
-	if undecided && previous != tracking.VerdictPassed {
-		return tracking.VerdictNotJudged, "had not finished its trial as the leader when the run ended"
+
+	if t.undecided() {
+		if t.inRun() {
+			return tracking.VerdictPending, "is on trial as the leader"
+		}
+		if !t.lastVerdictWas(tracking.VerdictPassed) { // a pass from the run is not withdrawn afterwards
+			return tracking.VerdictNotJudged, "had not finished its trial as the leader when the run ended"
+		}
 	}
 
 	if after.Requests > 0 && t.judge.Served() {
@@ -75,6 +56,47 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 	led := t.led.Round(time.Second).String()
 	return tracking.VerdictNotJudged, "has led for " + led + ", with too little traffic to be judged"
 }
+
+// whyDegraded reports whether the trial raises the alarm, and if so returns the text of that verdict.
+func (t *trial) whyDegraded() (text string, degraded bool) {
+	if t.findingRaisesAlarm() {
+		return t.finding.Text + ", as the leader", true
+	}
+	if t.outage != "" {
+		return t.outage + ", as the leader", true
+	}
+
+	// A doubt keeps the last verdict, so that an alarm does not flap.
+	if t.finding.Verdict == rule.Doubt && t.lastVerdictWas(tracking.VerdictDegraded) {
+		return t.result.Text, true
+	}
+	return "", false
+}
+
+// findingRaisesAlarm reports whether the finding about the leader's own traffic makes the verdict degraded.
+func (t *trial) findingRaisesAlarm() bool {
+	if t.finding.Verdict == rule.Failed {
+		return t.alarmOnly // otherwise the binary fails its trial instead
+	}
+	if t.finding.Verdict != rule.Degraded {
+		return false
+	}
+
+	// A change that an operator has accepted in advance must not shorten the trial, so its alarm waits for the end.
+	acceptedInAdvance := t.overruled && t.finding.Accepted && !t.lastVerdictWas(tracking.VerdictDegraded)
+	if acceptedInAdvance && t.undecided() && t.inRun() {
+		return false
+	}
+	return true
+}
+
+// lastVerdictWas reports whether the trial has published a result, and the latest one has that verdict.
+func (t *trial) lastVerdictWas(verdict string) bool {
+	return t.result != nil && t.result.Verdict == verdict
+}
+
+// undecided reports whether the trial needs more time before it can pass.
+func (t *trial) undecided() bool { return t.inDoubt() || t.lacksEvidence() }
 
 // inDoubt reports whether a sign of failure keeps the trial from passing.
 func (t *trial) inDoubt() bool {

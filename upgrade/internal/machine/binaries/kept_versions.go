@@ -126,16 +126,21 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 
 	needed := s.neededVersions(&r)
 	keep := func(v binfile.Version) bool {
-		if len(r.Ran) == 0 {
-			return true // no version is known to have run on all members
-		}
-		lastOnAll := r.Ran[len(r.Ran)-1] // the last version that has run on all members
-
-		// Until this member runs lastOnAll, any version that has run on all members may become its target.
-		mayBeTarget := lastOnAll != running && slices.Contains(r.Ran, v.Name)
-		return lastOnAll == "" || mayBeTarget || slices.Contains(needed, v.Name)
+		return mayBecomeTarget(v.Name, running, r.Ran) || slices.Contains(needed, v.Name)
 	}
 	return s.whileIdle(func() error { return swap.DropVersions(s.files, keep) })
+}
+
+// mayBecomeTarget reports whether version may yet become the rollback target of a member that runs the version running.
+// ranOnAll lists the versions that have run on all members, the latest last.
+func mayBecomeTarget(version, running string, ranOnAll []string) bool {
+	if len(ranOnAll) == 0 || ranOnAll[len(ranOnAll)-1] == "" {
+		return true // the latest of them is unknown, so no version can be ruled out
+	}
+	if ranOnAll[len(ranOnAll)-1] == running {
+		return false // the member has caught up, so its target is settled
+	}
+	return slices.Contains(ranOnAll, version)
 }
 
 // rollbackVersion returns the version that ran on all members before running, or "". It prefers one that was not

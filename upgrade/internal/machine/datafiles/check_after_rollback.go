@@ -101,27 +101,25 @@ func (s *Set) checkWithoutCopy(
 	if result.bad != nil && recorded.Unreadable { // an earlier start has decided to proceed
 		return recorded, nil
 	}
-	if err == nil {
-		err = result.bad
-	}
-	if err != nil {
-		return recorded, s.refuseWithoutCopy(l, recorded, older, other, err)
+	if why := cmp.Or(err, result.bad); why != nil {
+		return recorded, s.refuseWithoutCopy(l, recorded, older, other, why)
 	}
 
 	firstCheck := recorded == outcome{}
-	if firstCheck && !uncopied && !exists(l.path) {
-		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
-	}
-
-	// The other version may have opened the data without making a copy. Only the Check hook can remove that doubt, or
-	// the doubt of an earlier outcome.
-	mayHaveChanged := uncopied || firstCheck
-	inDoubt := mayHaveChanged || recorded.State == tracking.DataUnchecked
 	switch {
-	case inDoubt && result.checked:
-		return checked(s.Version, other), nil
-	case mayHaveChanged:
+	case firstCheck && !uncopied && !exists(l.path):
+		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
+
+	case firstCheck || uncopied:
+		// The other version may have changed the data without making a copy. Only the Check hook removes that doubt.
+		if result.checked {
+			return checked(s.Version, other), nil
+		}
 		return l.unchecked(s.Version, other, ""), nil
+
+	case recorded.State == tracking.DataUnchecked && result.checked:
+		// The hook has now removed the doubt of the earlier outcome.
+		return checked(s.Version, other), nil
 	}
 	return recorded, nil
 }
@@ -201,16 +199,18 @@ func (s *Set) keepData(l layout, k keptCopy, other string, result verdict) (outc
 		}
 		return report, remove(k.path)
 	}
-	if result.checked && !result.otherFormat { // the data may hold acknowledged writes
+
+	if result.checked { // the data is readable, and may hold acknowledged writes
+		if result.otherFormat { // the copy is the last one in this version's format, so preserve it
+			_, err := l.addDate(k)
+			return checked(s.Version, other), err
+		}
 		return checked(s.Version, other), remove(k.path)
 	}
 
-	// The data is unchecked, or is readable but in another format. Preserve the copy under a timestamped name.
+	// The data is unchecked. Preserve the copy under a timestamped name, so that the operator can still restore it.
 	dated, err := l.addDate(k)
 	report := l.unchecked(s.Version, other, dated)
-	if result.checked {
-		return checked(s.Version, other), err
-	}
 	if err != nil {
 		return report, err
 	}
@@ -263,53 +263,80 @@ type verdict struct {
 // judge determines whether this version can read the closed data, using the application's hooks and the copy at the
 // given path, which may be "". An error means that the check itself failed, and implies nothing about the data.
 func (s *Set) judge(l layout, copy string) (verdict, error) {
-	hasCopy := copy != ""
-	result := verdict{same: hasCopy && l.same(l.path, copy)}
-	linked := hasCopy && len(l.outwardLinks(copy)) > 0 // the data and the copy then share files
+	if copy == "" {
+		if !exists(l.path) {
+			return verdict{}, nil // there is nothing to read, and no copy shows that there should be
+		}
+		return s.askCheckHook(l, verdict{})
+	}
 
-	// First the cases that need no hook.
+	result := verdict{same: l.same(l.path, copy)}
+	sharesFiles := len(l.outwardLinks(copy)) > 0 // both link to files that were not copied, and may have changed
 	switch {
-	case result.same && !linked:
-		return result, nil
-	case !hasCopy && !exists(l.path):
+	case result.same && !sharesFiles:
 		return result, nil
 	case !exists(l.path):
 		return verdict{bad: fmt.Errorf("%w: they are missing", ErrUnreadable)}, nil
-	case hasCopy && l.measure(l.path).size == 0 && l.measure(copy).size > 0:
+	case l.measure(l.path).size == 0 && l.measure(copy).size > 0:
 		return verdict{bad: fmt.Errorf("%w: they are empty", ErrUnreadable)}, nil
 	}
 
-	if s.Check != nil {
-		err := s.Check(l.Path)
-		switch {
-		case errors.Is(err, ErrUnreadable):
-			result.bad = err
-			return result, nil
-		case errors.Is(err, fs.ErrNotExist): // one of the data's files is missing
-			result.bad = fmt.Errorf("%w: %w", ErrUnreadable, err)
-			return result, nil
-		case err != nil:
-			return result, fmt.Errorf("check them: %w", err)
-		}
-		result.checked = true
+	result, err := s.askCheckHook(l, result)
+	if err != nil || result.bad != nil {
+		return result, err
 	}
 
-	if s.Format == nil || !hasCopy || result.same {
+	result = s.askFormatHook(l, copy, result)
+	if sharesFiles { // an equal format then proves nothing
+		result.sameFormat = false
+	}
+	return result, nil
+}
+
+// askCheckHook returns result with the answer of the application's Check hook, if it has one, about the data. An error
+// means that the hook itself has failed.
+func (s *Set) askCheckHook(l layout, result verdict) (verdict, error) {
+	if s.Check == nil {
 		return result, nil
 	}
+
+	err := s.Check(l.Path)
+	switch {
+	case err == nil:
+		result.checked = true
+	case errors.Is(err, ErrUnreadable):
+		result.bad = err
+	case errors.Is(err, fs.ErrNotExist): // one of the data's files is missing
+		result.bad = fmt.Errorf("%w: %w", ErrUnreadable, err)
+	default:
+		return result, fmt.Errorf("check them: %w", err)
+	}
+	return result, nil
+}
+
+// askFormatHook returns result with how the formats of the data and of the copy at the given path compare, if the
+// application has a Format hook. Another format makes the data unreadable, unless Check has accepted it.
+func (s *Set) askFormatHook(l layout, copy string, result verdict) verdict {
+	if s.Format == nil {
+		return result
+	}
+	if result.same {
+		return result // equal files have nothing to compare
+	}
+
 	copyFormat, dataFormat, err := s.formats(l, copy)
 	switch {
 	case err != nil: // the format then counts as unknown
 		s.Logger.Warn("cannot determine the format of the data", "error", err)
-	case dataFormat == copyFormat: // with shared files, an equal format proves nothing
-		result.sameFormat = !linked
-	case result.checked: // Check has accepted the other format
+	case dataFormat == copyFormat:
+		result.sameFormat = true
+	case result.checked:
 		result.otherFormat = true
 	default:
 		result.bad = fmt.Errorf("%w: they have format %s, but this version left them in format %s",
 			ErrUnreadable, dataFormat, copyFormat)
 	}
-	return result, nil
+	return result
 }
 
 // formats returns the data format that the application's Format hook reports for the copy (then) and for the current

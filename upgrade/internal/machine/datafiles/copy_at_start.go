@@ -194,43 +194,68 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 		return n, nil
 	}
 
-	version := start.UpgradedFrom
-	dated := datedPath(l.home+savedInfix+versionInName(version)+".", l.measure(l.path).written)
-	legacyPath := l.legacyHome() + copyInfix + versionInName(version)
-	legacyRestores := l.legacyCanRestore()
-	sharesPath := legacyRestores && legacyPath == l.copyPath(version) // both library versions use the same copy
-
-	// Reuse no earlier copy: remove one at legacyPath, which may lack an SQLite log, and add a timestamp to one at
-	// l.copyPath, which is outdated.
-	if !sharesPath {
-		if err := errors.Join(remove(legacyPath), l.dateAll(only(version))); err != nil {
-			return n, err
-		}
-	}
-
-	if legacyRestores && !exists(legacyPath) {
-		if err := l.copy(legacyPath, l.path); err != nil {
-			return n, err
-		}
-	}
-
-	// The second copy is optional only if this library version would find the first.
-	err := l.copy(dated, l.path)
-	switch {
-	case err != nil && !sharesPath:
+	dated, err := s.makeLegacyCopies(l, start.UpgradedFrom)
+	if err != nil {
 		return n, err
-	case err != nil:
-		s.Logger.Warn("cannot make a second data copy, the previous version removes the first after a rollback",
-			"error", err)
-		dated = ""
-	case !legacyRestores && exists(dated):
-		s.Logger.Warn("the previous version cannot restore these data after a rollback: "+
-			"use put-back --restore-data of this version", "version", version, "copy", dated)
 	}
-
 	n.Trial = start.Run
 	n.Copy = dated
 	return n, nil
+}
+
+// makeLegacyCopies copies the data to the path where version, which has an older library version, looks for it, if it
+// can restore the data at all. It then makes a timestamped copy, and returns its path, or "" if that was optional and
+// has failed.
+func (s *Set) makeLegacyCopies(l layout, version string) (dated string, err error) {
+	dated = datedPath(l.home+savedInfix+versionInName(version)+".", l.measure(l.path).written)
+	legacyPath := l.legacyHome() + copyInfix + versionInName(version)
+	legacyRestores := l.legacyCanRestore()
+	if legacyRestores && legacyPath == l.copyPath(version) {
+		return s.makeSharedLegacyCopies(l, legacyPath, dated)
+	}
+
+	// Reuse no earlier copy: remove one at legacyPath, which may lack an SQLite log, and add a timestamp to one at
+	// l.copyPath, which is outdated.
+	if err := errors.Join(remove(legacyPath), l.dateAll(only(version))); err != nil {
+		return "", err
+	}
+	if legacyRestores {
+		if err := l.copyIfMissing(legacyPath); err != nil {
+			return "", err
+		}
+	}
+
+	// This library version does not look at legacyPath, so the timestamped copy is required.
+	if err := l.copy(dated, l.path); err != nil {
+		return "", err
+	}
+	if !legacyRestores && exists(dated) {
+		s.Logger.Warn("the previous version cannot restore these data after a rollback: "+
+			"use put-back --restore-data of this version", "version", version, "copy", dated)
+	}
+	return dated, nil
+}
+
+// makeSharedLegacyCopies copies the data to shared, where both library versions look for a copy, and to dated. The
+// second copy is optional: the result is dated, or "" if only that copy has failed.
+func (s *Set) makeSharedLegacyCopies(l layout, shared, dated string) (string, error) {
+	if err := l.copyIfMissing(shared); err != nil {
+		return "", err
+	}
+	if err := l.copy(dated, l.path); err != nil {
+		s.Logger.Warn("cannot make a second data copy, the previous version removes the first after a rollback",
+			"error", err)
+		return "", nil
+	}
+	return dated, nil
+}
+
+// copyIfMissing copies the data to path, unless there is a copy already.
+func (l layout) copyIfMissing(path string) error {
+	if exists(path) {
+		return nil
+	}
+	return l.copy(path, l.path)
 }
 
 // judgeRollback checks that this version, as the target of a rollback, may open the data, and returns the state to

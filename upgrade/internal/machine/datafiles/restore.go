@@ -164,14 +164,9 @@ func (s *Set) undoRestore(l layout, n note) error {
 	// If the target wrote nothing, the restored data can simply become its copy again. Otherwise it is set aside.
 	becomesCopy := l.untouched(restore) && !exists(restore.Copy)
 	if !becomesCopy {
-		aside := l.asidePath()
-		text := "the data are as they were before the rollback"
-		if omitted := l.uncopied(restore.Aside); omitted != "" {
-			text = "the files from before the rollback were restored" + omitted
-		}
-		plan.Move.Out = aside
-		plan.Outcome.Path = aside
-		plan.Outcome.Text = fmt.Sprintf("%s; the data written by %s are in %s", text, restore.For, aside)
+		plan.Move.Out = l.asidePath()
+		plan.Outcome.Path = plan.Move.Out
+		plan.Outcome.Text = l.describeUndo(restore, plan.Move.Out)
 	}
 
 	// The target's trial has copied the restored data under this version's name. Rename that copy for the target, or
@@ -195,4 +190,14 @@ func (s *Set) undoRestore(l layout, n note) error {
 	}
 	s.Logger.Warn("the rollback failed, and the data of this version were restored", "which_means", plan.Outcome.Text)
 	return nil
+}
+
+// describeUndo returns the operator's report on the reversal of restore, in which the data that the rollback's target
+// has written moves to the path out.
+func (l layout) describeUndo(restore undo, out string) string {
+	text := "the data are as they were before the rollback"
+	if omitted := l.uncopied(restore.Aside); omitted != "" {
+		text = "the files from before the rollback were restored" + omitted
+	}
+	return fmt.Sprintf("%s; the data written by %s are in %s", text, restore.For, out)
 }

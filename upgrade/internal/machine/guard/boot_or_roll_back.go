@@ -279,12 +279,8 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 		found.Spent = j.Starts >= j.Guard.Limit || failureRecorded
 	}
 
-	// The files matter only during a trial or a rollback.
-	installed := j.Phase == journal.PhaseReplacing || j.Phase == journal.PhaseRunning
-	returning := j.Phase == journal.PhaseReturning
-	inTurn := installed || returning
-	if j.Confirmed || !inTurn {
-		return found, nil
+	if !inTrialOrRollback(&j) {
+		return found, nil // the files do not matter
 	}
 
 	ctx := context.Background()
@@ -293,20 +289,32 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	if err != nil {
 		return found, err
 	}
-	runsNew := found.Runs == swap.NewBinary
-	if runsNew {
+	if found.Runs == swap.NewBinary {
 		found.Unfit = unfit
 		found.Beside = s.Lock.Besides() // another server process has locked the same file
 	}
 
-	// The previous binary matters only if a rollback is due or unfinished.
-	failed := found.Spent || found.Unfit
-	due := !returning && failed
-	unfinished := returning && runsNew
-	if due || unfinished {
+	if mayNeedPrevious(found) {
 		found.Previous, err = swap.OriginOfPrevious(&swap.Executable{Program: s.Program}, ctx, j.Binaries())
 	}
 	return found, err
+}
+
+// inTrialOrRollback reports whether j shows a new binary that is unconfirmed, and is installed or being rolled back.
+func inTrialOrRollback(j *journal.Journal) bool {
+	switch j.Phase {
+	case journal.PhaseReplacing, journal.PhaseRunning, journal.PhaseReturning:
+		return !j.Confirmed
+	}
+	return false
+}
+
+// mayNeedPrevious reports whether a start with the facts found may have to restore the previous binary.
+func mayNeedPrevious(found journal.Found) bool {
+	if found.Phase == journal.PhaseReturning {
+		return found.Runs == swap.NewBinary // the rollback has begun, but has not replaced the binary
+	}
+	return found.Spent || found.Unfit // the trial has failed
 }
 
 // originOf returns which of the binaries p is. It reads the file only if its metadata do not show that.

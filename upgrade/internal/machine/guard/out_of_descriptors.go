@@ -112,23 +112,23 @@ func finishRollback(id Identity, back RestoreFunc) {
 		return
 	}
 
-	// An accepted binary has no trial to fail, so its rollback must first be begun in the journal.
-	observed := state.Bakes() && state.Bake.Watches(id.Version)
+	if s.readyToRollBack(state, why) {
+		_ = s.restoreAndRestart(why) // Boot tries again, and reports the error
+	}
+}
+
+// readyToRollBack reports whether the running binary, which has failed because of why, can be rolled back now. state is
+// its journal. An accepted binary has no trial to fail, so its rollback is first begun in the journal.
+func (s *Started) readyToRollBack(state journal.Journal, why journal.Failure) bool {
+	observed := state.Bakes() && state.Bake.Watches(s.Identity.Version)
 	if observed {
-		if begun, _ := s.failBake(context.Background(), why); begun.Why != "" {
-			_ = s.restoreAndRestart(why) // Boot tries again, and reports the error
-		}
-		return
+		begun, _ := s.failBake(context.Background(), why)
+		return begun.Why != ""
 	}
 
 	const unfit = true // a binary on trial is rolled back at once, as after a failed self-check
 	found, err := s.Look(state, unfit)
-	if err != nil || found.Recovery() != journal.StartRollsBack {
-		return
-	}
-	if why.Why != "" {
-		_ = s.restoreAndRestart(why) // Boot tries again, and reports the error
-	}
+	return err == nil && found.Recovery() == journal.StartRollsBack && why.Why != ""
 }
 
 // watchDescriptors rolls back a binary that has no free descriptor for ConfirmTimeout, in its trial or observation. It

@@ -206,21 +206,27 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 
 	// A server may reap every child. The exit status is then lost, and the answer decides.
 	reaped := len(data) > 0 && errors.Is(waitErr, syscall.ECHILD)
-	var a Answer
 	switch {
 	case ctx.Err() != nil:
-		return a, fmt.Errorf("upgrade: probe: the new binary hangs: %w%s", context.Cause(ctx), output)
+		return Answer{}, fmt.Errorf("upgrade: probe: the new binary hangs: %w%s", context.Cause(ctx), output)
 	case subprocess.Failed(waitErr) && !reaped:
-		return a, fmt.Errorf("upgrade: probe: the new binary fails with %w%s", waitErr, output)
+		return Answer{}, fmt.Errorf("upgrade: probe: the new binary fails with %w%s", waitErr, output)
 	case readErr != nil:
-		return a, fmt.Errorf("upgrade: probe: %w", readErr)
-	case len(data) == 0:
+		return Answer{}, fmt.Errorf("upgrade: probe: %w", readErr)
+	}
+	return parseProbeAnswer(data, nonce, output)
+}
+
+// parseProbeAnswer decodes data, the answer of a probe, which must repeat nonce. Errors end with the probe's output.
+func parseProbeAnswer(data []byte, nonce string, output *outputTail) (Answer, error) {
+	var a Answer
+	if len(data) == 0 {
 		return a, fmt.Errorf("upgrade: probe: the new binary exits without an answer; "+
 			"does its main begin with httpserver.New, daemon.New or upgrade.Probe?%s", output)
 	}
-
 	if err := json.Unmarshal(data, &a); err != nil || a.Nonce != nonce {
-		return a, fmt.Errorf("upgrade: probe: the new binary answers %.80q, which is not a probe response%s", data, output)
+		return a, fmt.Errorf("upgrade: probe: the new binary answers %.80q, which is not a probe response%s",
+			data, output)
 	}
 	return a, nil
 }

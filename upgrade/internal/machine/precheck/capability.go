@@ -26,6 +26,12 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to copy.")
 	}
 
+	return p.canCopyCapabilities(ctx, text)
+}
+
+// canCopyCapabilities checks that the configured Copier can set text, the binary's file capabilities, on a test file at
+// the path of the binary's replacement.
+func (p Machine) canCopyCapabilities(ctx context.Context, text string) finding {
 	const title = "The file capabilities of the binary cannot be copied to a new one."
 	if p.Copier == nil {
 		return fails(title, p.Program.Path+" has "+text+", and nothing is configured to copy them",
@@ -35,7 +41,7 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	}
 
 	next := p.Program.NextPath()
-	err = p.Copier.Check(ctx, next, p.Program.Path)
+	err := p.Copier.Check(ctx, next, p.Program.Path)
 	switch {
 	case err == nil:
 		return passes("%s can be set", text)

@@ -32,21 +32,21 @@ func judgeContainer(m sysinfo.Mount, path string, strong, weak []string) finding
 	if layered {
 		weak = append([]string{m.Type + " file system under " + path}, weak...)
 	}
-	all := slices.Concat(strong, weak)
-	seen := strings.Join(all, ", ")
-
-	inContainer := len(strong) > 0 || len(weak) > 1
-	onVolume := !layered && m.Point != "/" && m.Point != ""
-	switch {
-	case inContainer && !onVolume:
-		return fails("The binary belongs to a container image.", seen,
-			"Build an image with the new binary and replace the container, or keep the binary on a volume.", "")
-	case len(all) == 0:
+	if len(strong)+len(weak) == 0 {
 		return passes("no sign of a container").titled("No container was detected.")
-	case inContainer:
+	}
+
+	seen := strings.Join(slices.Concat(strong, weak), ", ")
+	if len(strong) == 0 && len(weak) == 1 {
+		return passes("%s alone is not conclusive", seen).titled("No container image was detected.")
+	}
+
+	onVolume := !layered && m.Point != "/" && m.Point != ""
+	if onVolume {
 		return passes("in a container (%s), but on a volume mounted at %s", seen, m.Point)
 	}
-	return passes("%s alone is not conclusive", seen).titled("No container image was detected.")
+	return fails("The binary belongs to a container image.", seen,
+		"Build an image with the new binary and replace the container, or keep the binary on a volume.", "")
 }
 
 // containerSigns returns the strong and weak evidence that this process runs in a container. It ignores system

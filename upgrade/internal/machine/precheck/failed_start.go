@@ -25,29 +25,41 @@ func (p Machine) failedStart(ctx context.Context) finding {
 		return passes("hand-over").titled("A failed start costs no outage: the old process keeps serving.")
 	}
 
-	cost := fmt.Sprintf("A release that fails to start takes this server out of service for up to %v.", p.Start.Confirm)
-	advice := "To lower that time, set ConfirmTimeout above the longest start plus MinHealthy"
-	if p.Start.Confirm == 0 { // there is no automatic rollback
-		cost = "A release that fails to start takes this server out of service until an operator rolls back."
-		advice = "To lower that time, leave StartLimit unset"
-	} else if p.Start.Took > 0 {
-		advice += fmt.Sprintf(" (the last start took %v)", p.Start.Took.Round(min(p.Start.Took, 10*time.Millisecond)))
-	}
-
-	if p.Startable == nil && !p.Method.Overlaps {
+	cost, advice := p.outageOfFailedStart()
+	if p.Startable == nil && !p.Method.Overlaps { // in a hand-over, the old process does not have to start again
 		cost += " Without a Startable hook, a broken configuration keeps it down until that is fixed."
 	}
-
 	f := passes("%s", p.Method.Name).titled(cost)
 	f.Fix = api.Fix{Text: advice + "."}
+	return p.suggestHandOver(ctx, f)
+}
 
-	// Suggest a hand-over, unless the method already is one, or has no control that could check for obstacles.
-	if p.Method.Overlaps || control == nil {
-		return f
+// outageOfFailedStart says for how long a failed start takes the server out of service, and how to shorten that.
+func (p Machine) outageOfFailedStart() (cost, advice string) {
+	if p.Start.Confirm == 0 { // there is no automatic rollback
+		return "A release that fails to start takes this server out of service until an operator rolls back.",
+			"To lower that time, leave StartLimit unset"
+	}
+
+	cost = fmt.Sprintf("A release that fails to start takes this server out of service for up to %v.", p.Start.Confirm)
+	advice = "To lower that time, set ConfirmTimeout above the longest start plus MinHealthy"
+	if took := p.Start.Took; took > 0 {
+		advice += fmt.Sprintf(" (the last start took %v)", took.Round(min(took, 10*time.Millisecond)))
+	}
+	return cost, advice
+}
+
+// suggestHandOver returns f with the advice to use a hand-over, or with the obstacles to one.
+func (p Machine) suggestHandOver(ctx context.Context, f finding) finding {
+	if p.Method.Overlaps {
+		return f // the method already is one
+	}
+	if p.Method.Control == nil {
+		return f // nothing can check for obstacles
 	}
 
 	var obstacles []string
-	for _, err := range control.HandOverObstacles(ctx) {
+	for _, err := range p.Method.Control.HandOverObstacles(ctx) {
 		obstacles = append(obstacles, err.Error())
 	}
 	if len(obstacles) > 0 {

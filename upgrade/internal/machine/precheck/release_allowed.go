@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 )
 
@@ -61,21 +62,25 @@ func (p Machine) withdrawn(context.Context) finding {
 
 // failedBefore checks that the binary to be installed has not already been rolled back on this machine.
 func (p Machine) failedBefore(context.Context) finding {
-	todo := "Build another release. If the binary did not cause the failure, skip this check."
-	candidate := p.RollbackDigest // the digest of the binary to be installed
-	switch {
-	case candidate != "": // a rollback
-		todo = "Install a release that works. If the binary did not cause the failure, skip this check."
-	case p.Release == nil:
-		return notRun("there is no archive yet")
-	default:
-		f, ok := p.releaseBinary()
-		if !ok {
-			return notRun("the archive has no binary for this machine")
-		}
-		candidate = f.Digest
+	if p.RollbackDigest != "" { // a rollback installs the previous binary
+		return p.neverRolledBack(p.RollbackDigest,
+			"Install a release that works. If the binary did not cause the failure, skip this check.")
 	}
 
+	if p.Release == nil {
+		return notRun("there is no archive yet")
+	}
+	binary, ok := p.releaseBinary()
+	if !ok {
+		return notRun("the archive has no binary for this machine")
+	}
+	return p.neverRolledBack(binary.Digest,
+		"Build another release. If the binary did not cause the failure, skip this check.")
+}
+
+// neverRolledBack checks that the binary with the digest candidate has not been rolled back on this machine. todo is
+// the advice if it has.
+func (p Machine) neverRolledBack(candidate archive.Digest, todo string) finding {
 	if len(p.Failed) == 0 {
 		return passes("no binary was rolled back here")
 	}

@@ -17,20 +17,27 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 	}
 
 	err := p.Method.Policy(supervisor.WithStarts(ctx, max(0, p.StartLimit+1)))
-	var policy *restart.PolicyError
-	var unsupervised interface{ Unsupervised() }
-	switch {
-	case err == nil:
+	if err == nil {
 		return passes("no setting that prevents it was detected")
-	case errors.As(err, &unsupervised):
+	}
+	var unsupervised interface{ Unsupervised() }
+	if errors.As(err, &unsupervised) {
 		return passes("%v", err).titled(p.withoutSupervisor())
-	case !errors.As(err, &policy):
+	}
+	var policy *restart.PolicyError
+	if !errors.As(err, &policy) {
 		return notRun("%v", err)
 	}
 
-	// In a rollback it is only a warning: a binary that has run here before is unlikely to crash, and may be the fix.
 	f := policyFailure(policy)
-	f.Warns = policy.CleanOnly || policy.Doubtful || p.rollsBack()
+	switch {
+	case policy.CleanOnly: // the server is still restarted after a crash
+		f.Warns = true
+	case policy.Doubtful: // the problem is not certain
+		f.Warns = true
+	default: // a rollback installs a binary that has run here before: it is unlikely to crash, and may be the fix
+		f.Warns = p.rollsBack()
+	}
 	return f
 }
 

@@ -39,7 +39,12 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	if p.Startable != nil {
 		return p.askStartable(ctx)
 	}
+	return p.keepsPrivileges()
+}
 
+// keepsPrivileges stands in for a missing Startable hook. It warns if the new binary would inherit the privileges of
+// this process, and some were dropped since its start.
+func (p Machine) keepsPrivileges() finding {
 	dropped := ""
 	inheritsPrivileges := p.Method.InPlace || p.Method.Overlaps // otherwise the supervisor restarts the server
 	if p.Privileges != nil && inheritsPrivileges {

@@ -273,16 +273,25 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 	// A failure here must not prevent the rollback.
 	_ = swap.KeepVersion(st.files, ctx, binfile.VersionOf(chosen.version, chosen.digest), fromPrevious)
 
+	return p.exchange(ctx, st, target, by)
+}
+
+// exchange records in the journal that the operator by rolls back to target, and installs that binary, which must be
+// the previous one. It returns the new path of the removed binary, or "" if that could not be kept.
+func (p *Plan) exchange(ctx context.Context, st *inventory, target journal.RollbackTarget,
+	by string) (keptAt string, err error) {
+	program := st.files.Program
+
 	// Write the journal first, so that the next start can finish an interrupted exchange.
 	why := journal.CauseOperator.Failure("failed after it was accepted, and %s%s", journal.EndedBy, by)
 	revoked := st.journal.Revoked(target, why)
 	revoked.NewFile = p.file
-	if err := revoked.Save(started.Program); err != nil {
+	if err := revoked.Save(program); err != nil {
 		return "", err
 	}
 	if err := swap.Exchange(st.files, ctx, revoked.Binaries()); err != nil {
 		if p.inPlace() { // the binary was not replaced, so restore the journal too, and the frozen server can resume
-			return "", errors.Join(err, st.journal.Save(started.Program))
+			return "", errors.Join(err, st.journal.Save(program))
 		}
 		return "", err
 	}
@@ -290,13 +299,12 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 	if kept, _ := swap.KeepTarget(st.files, ctx, revoked.Binaries()); !kept {
 		return "", nil
 	}
-	keptAt = started.Program.PreviousPath()
 
 	// A later run may have kept the failed binary under a versioned name too. Remove that name, so that it does not
 	// become a rollback target.
 	spare := func(v binfile.Version) bool { return !v.Is(st.digest) }
 	_ = swap.DropVersions(st.files, spare)
-	return keptAt, nil
+	return program.PreviousPath(), nil
 }
 
 // makePrevious makes target.Old, which is kept under a versioned name, the previous binary, which is the file that a

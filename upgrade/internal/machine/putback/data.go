@@ -49,34 +49,45 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	if err != nil {
 		return err
 	}
+	return p.chooseDataOnly(st, to)
+}
 
-	// Find the installed version, and the state in which the last rollback has left the data. The version to which that
-	// rollback returned counts as installed, unless the inventory shows another. Its outcome is then irrelevant.
-	installed, outcome := p.data.Returned()
-	if st.version != "" && st.version != installed {
-		installed = st.version
-		outcome = ""
-	}
+// chooseDataOnly sets p.DataOnly if the installed binary, which st describes, stays while its data is restored. to is
+// the version that the operator has asked for, or "".
+func (p *Plan) chooseDataOnly(st *inventory, to string) error {
+	installed, outcome := p.installedAndOutcome(st)
 	if installed == "" {
 		return nil
 	}
 
-	if to == "" && outcome == tracking.DataReplaced { // repeating the command must not roll back further
+	var stays bool
+	switch {
+	case to != "":
+		stays = to == installed
+	case outcome == tracking.DataReplaced: // repeating the command must not roll back further
 		return &Obstacle{Reason: Restored, Why: "the data of " + installed + " were already restored from the copy"}
+	case outcome == tracking.DataUnchecked: // the rollback has restored the binary, but not yet its data
+		stays = true
+	default: // it stays if it has a copy of its data, but no rollback target
+		stays = p.hasOnlyDataCopy(st, installed)
 	}
 
-	// The binary stays if the operator has named its version. By default it stays if a rollback has left its data
-	// unchecked, or if it has a copy of its data but no rollback target.
-	dataOnly := to == installed
-	if to == "" {
-		dataOnly = outcome == tracking.DataUnchecked || p.hasOnlyDataCopy(st, installed)
-	}
-	if dataOnly {
+	if stays {
 		p.From = installed
 		p.To = installed
 		p.DataOnly = true
 	}
 	return nil
+}
+
+// installedAndOutcome returns the installed version, and the state in which the last rollback to that version has left
+// the data. Either is "" if it is unknown.
+func (p *Plan) installedAndOutcome(st *inventory) (version, outcome string) {
+	returnedTo, outcome := p.data.Returned()
+	if st.version == "" || st.version == returnedTo {
+		return returnedTo, outcome
+	}
+	return st.version, "" // another version was installed since that rollback
 }
 
 // hasOnlyDataCopy reports whether the installed version has a copy of its data, but no binary to roll back to.

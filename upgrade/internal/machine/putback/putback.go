@@ -143,21 +143,13 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 		return nil, err
 	}
 
-	// Decide what is restored: the binary, the data, or both.
 	if restore {
-		if err := plan.planDataOnly(ctx, started, found, to); err != nil {
-			return nil, err
-		}
+		err = plan.planWithData(ctx, started, found, to)
+	} else {
+		err = plan.planBinary(ctx, started, found, to)
 	}
-	if !plan.DataOnly {
-		if err := plan.planBinary(ctx, started, found, to); err != nil {
-			return nil, err
-		}
-	}
-	if restore {
-		if err := plan.planRestore(); err != nil {
-			return nil, err
-		}
+	if err != nil {
+		return nil, err
 	}
 
 	// Find the process to stop, and what will start its successor.
@@ -170,6 +162,20 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 		plan.Starter, plan.Name, plan.By = plan.server.starter(state)
 	}
 	return plan, nil
+}
+
+// planWithData plans the restore of the data's copy for the version to, and that of its binary, unless the installed
+// binary stays.
+func (p *Plan) planWithData(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
+	if err := p.planDataOnly(ctx, s, f, to); err != nil {
+		return err
+	}
+	if !p.DataOnly {
+		if err := p.planBinary(ctx, s, f, to); err != nil {
+			return err
+		}
+	}
+	return p.planRestore()
 }
 
 // planBinary determines which version is removed and which is restored. to is the version that the operator asked for,
@@ -436,19 +442,15 @@ func (p *Plan) freezeNext(ctx context.Context) (found bool, err error) {
 // start makes sure that the restored binary runs, and returns what has started it. It first waits for another process
 // to do so. pid is 0 if no server was started.
 func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
-	seemsUnsupervised := p.Starter == Command || p.Starter == Operator
-	patience := startTime
-	if seemsUnsupervised {
-		patience = unsupervisedTime
+	if p.Starter != Command && p.Starter != Operator { // a supervisor, watchdog or standby process starts it
+		return p.Starter, p.await(ctx, startTime), nil
 	}
 
-	pid = p.await(ctx, patience)
-	switch {
-	case pid != 0 && seemsUnsupervised:
-		// An undetected supervisor has restarted the server.
-		return Supervisor, pid, nil
-	case pid != 0 || p.Starter != Command:
-		return p.Starter, pid, nil
+	if pid = p.await(ctx, unsupervisedTime); pid != 0 {
+		return Supervisor, pid, nil // an undetected supervisor has restarted the server
+	}
+	if p.Starter == Operator {
+		return Operator, 0, nil
 	}
 
 	// Nothing has started the server, and the plan leaves that to this command.

@@ -25,7 +25,7 @@ type copyJob struct {
 
 // createFile creates, verifies and syncs the file described by j. It does not sync the directory. On error it removes
 // the file.
-func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err error) {
+func (s *swap) createFile(ctx context.Context, j copyJob) (durable.Info, error) {
 	like, err := s.fs.Open(j.like)
 	if err != nil {
 		return durable.Info{}, err
@@ -36,19 +36,24 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 	if err != nil {
 		return durable.Info{}, err
 	}
-	open := true
-	defer func() {
-		if err == nil {
-			return
-		}
-		if open {
-			f.Close()
-		}
+	info, err := s.completeFile(ctx, f, like, j)
+	closeErr := f.Close()
+	if err == nil {
+		err = closeErr
+	}
+	if err != nil {
 		if removeErr := s.remove(j.to); removeErr != nil {
 			err = errors.Join(err, removeErr)
 		}
-	}()
+		return durable.Info{}, err
+	}
 
+	AwaitForks() // the file cannot be started while a forked child still holds a copy of f
+	return info, nil
+}
+
+// completeFile gives the new, empty file f the content that j describes and the metadata of like, and syncs it.
+func (s *swap) completeFile(ctx context.Context, f, like durable.File, j copyJob) (durable.Info, error) {
 	digest, err := fill(ctx, f, j)
 	if err != nil {
 		return durable.Info{}, err
@@ -68,17 +73,7 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 	if err = f.Sync(); err != nil {
 		return durable.Info{}, err
 	}
-	info, err := f.Stat()
-	if err != nil {
-		return durable.Info{}, err
-	}
-
-	open = false
-	if err = f.Close(); err != nil {
-		return durable.Info{}, err
-	}
-	AwaitForks() // the file cannot be started while a forked child still holds a copy of f
-	return info, nil
+	return f.Stat()
 }
 
 // fill writes the content of j to f, sharing blocks with the source if possible, and returns its digest.

@@ -80,15 +80,22 @@ func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string
 	if err != nil {
 		return nil, nil, err
 	}
-	keepOld := !identical
+	binary := target{Program: s.binary, file: server, old: info, keep: !identical}
+	return s.withCompanions(binary, p, files)
+}
 
+// withCompanions returns the companions that files, the release's files for platform p, replace, followed by binary.
+// Their old files are kept for a rollback only if that of binary is. drop then names the other companions that have a
+// previous file, which would no longer match the previous binary.
+func (s *swap) withCompanions(binary target, p archive.Platform,
+	files map[string]archive.File) (targets []target, drop []string, err error) {
 	for _, companion := range s.companions {
 		found, replaced, err := s.companionTarget(companion, p, files)
 		if err != nil {
 			return nil, nil, err
 		}
 		if replaced {
-			found.keep = keepOld
+			found.keep = binary.keep
 			targets = append(targets, found)
 			continue
 		}
@@ -97,12 +104,12 @@ func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string
 		if err != nil {
 			return nil, nil, err
 		}
-		if hasPrevious && keepOld {
+		if hasPrevious && binary.keep {
 			drop = append(drop, companion.Base())
 		}
 	}
 
-	return append(targets, target{Program: s.binary, file: server, old: info, keep: keepOld}), drop, nil
+	return append(targets, binary), drop, nil
 }
 
 // companionTarget describes the replacement of companion by one of files, the release's files for platform. If the

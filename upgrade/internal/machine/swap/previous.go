@@ -151,25 +151,31 @@ func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error)
 		return durable.Info{}, err
 	}
 
-	switch {
-	case previous.Same(t.old):
-		// The previous file is the installed one. Renaming a link over it would do nothing, so a copy is needed.
-	case !s.isRunning(previous) && sysinfo.Locked(t.PreviousPath()):
-		// Another server has locked the previous file. With a link, the next process would run from that same file.
-		s.note("another server still runs from the previous %s; a copy of it is put in place.", t.Base())
-	default:
-		err = s.fs.Link(t.PreviousPath(), t.NextPath())
-		if err == nil {
-			return s.fs.Lstat(t.NextPath())
-		}
-		if !linkRefused(err) {
-			return durable.Info{}, err
-		}
-		s.note("the kernel does not let this process make a hard link to the previous %s (%v); "+
-			"a copy of it is put in place.", t.Base(), ErrnoOf(err))
+	// If the previous file is the installed one, renaming a link over it would do nothing.
+	if previous.Same(t.old) {
+		return s.copyPreviousToNext(ctx, t)
 	}
 
-	// No link was made, so fall back to a copy.
+	// If another server has locked the previous file, a link would make the next process run from that same file.
+	if !s.isRunning(previous) && sysinfo.Locked(t.PreviousPath()) {
+		s.note("another server still runs from the previous %s; a copy of it is put in place.", t.Base())
+		return s.copyPreviousToNext(ctx, t)
+	}
+
+	err = s.fs.Link(t.PreviousPath(), t.NextPath())
+	if linkRefused(err) {
+		s.note("the kernel does not let this process make a hard link to the previous %s (%v); "+
+			"a copy of it is put in place.", t.Base(), ErrnoOf(err))
+		return s.copyPreviousToNext(ctx, t)
+	}
+	if err != nil {
+		return durable.Info{}, err
+	}
+	return s.fs.Lstat(t.NextPath())
+}
+
+// copyPreviousToNext copies the previous file of t to t.NextPath, and returns the metadata of the copy.
+func (s *swap) copyPreviousToNext(ctx context.Context, t target) (durable.Info, error) {
 	f, err := s.fs.Open(t.PreviousPath())
 	if err != nil {
 		return durable.Info{}, err

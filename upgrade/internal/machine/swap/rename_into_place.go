@@ -352,12 +352,20 @@ func (s *swap) finishRotation(l *List) error {
 		return s.rotate(l)
 	}
 
-	// An upgrade's rotation has begun if a file that it renames (l.Files) or removes (l.Drop) is gone.
-	begun := false
+	begun, err := s.rotationBegun(l)
+	if err != nil || !begun {
+		return err
+	}
+	return s.rotate(l)
+}
+
+// rotationBegun reports whether rotate has begun its work for the upgrade l: a file that it renames (l.Files) or
+// removes (l.Drop) is gone.
+func (s *swap) rotationBegun(l *List) (begun bool, err error) {
 	for _, f := range l.Files {
 		_, exists, err := s.lstat(binfile.KeptPath(s.sibling(f.Name)))
 		if err != nil {
-			return err
+			return false, err
 		}
 		if f.Keep && !exists {
 			begun = true
@@ -366,17 +374,13 @@ func (s *swap) finishRotation(l *List) error {
 	for _, name := range l.Drop {
 		_, exists, err := s.lstat(s.sibling(name).PreviousPath())
 		if err != nil {
-			return err
+			return false, err
 		}
 		if !exists {
 			begun = true
 		}
 	}
-
-	if !begun {
-		return nil
-	}
-	return s.rotate(l)
+	return begun, nil
 }
 
 // renamePending reports whether the server's binary in l is still waiting to be renamed into place.

@@ -122,24 +122,36 @@ func (s *swap) sweep(ctx context.Context) error {
 		return s.clear(s.listedFiles(l))
 	}
 
-	// The preparation is pending while any of its files awaits the rename.
-	waiting := false
+	pending, err := s.anyAwaitsRename(l)
+	if err != nil {
+		return err
+	}
+	if pending {
+		return s.sweepUnlisted(l)
+	}
+
+	// The preparation was committed or discarded, and only its list was left to remove.
+	if err := s.finishRotation(l); err != nil {
+		return err
+	}
+	return s.clear(s.listedFiles(l))
+}
+
+// anyAwaitsRename reports whether any prepared file of l has yet to be installed.
+func (s *swap) anyAwaitsRename(l *List) (waiting bool, err error) {
 	for _, f := range l.Files {
 		_, exists, err := s.lstat(s.sibling(f.Name).NextPath())
 		if err != nil {
-			return err
+			return false, err
 		}
 		waiting = waiting || exists
 	}
-	if !waiting { // committed, or discarded: only the list was left to remove
-		if err := s.finishRotation(l); err != nil {
-			return err
-		}
-		return s.clear(s.listedFiles(l))
-	}
+	return waiting, nil
+}
 
-	// The preparation is pending, so its files (l.Files) stay. Remove only a half-written list, and the leftovers of
-	// the configured companions that are not part of the preparation.
+// sweepUnlisted removes the temporary files that are not part of the pending preparation l: a half-written list, and
+// the leftovers of the configured companions that l does not name.
+func (s *swap) sweepUnlisted(l *List) error {
 	if err := s.remove(binfile.RetiredPath(s.binary)); err != nil {
 		return err
 	}

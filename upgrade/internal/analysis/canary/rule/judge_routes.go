@@ -170,21 +170,27 @@ func (j *Judge) OnlyFails() bool {
 	}
 
 	for _, r := range j.routes {
-		// A route that the binary may lack counts only if no other route succeeds either.
-		nothingElseWorks := r.old.Added && j.total.lastGood == 0
-		if j.ignores(r) && !nothingElseWorks {
-			continue
-		}
-
-		streak := &r.successes
-		hasFailed := streak.counts.Failed > 0 || streak.failedSeconds >= limits.AlreadyFailing
-		onlyFails := hasFailed && streak.lastGood == 0 && !streak.refused()
-		stillTried := j.now-streak.last <= patience
-		if onlyFails && stillTried {
+		stillTried := j.now-r.successes.last <= patience
+		if j.failuresCount(r) && r.successes.hasOnlyFailed() && stillTried {
 			return true
 		}
 	}
 	return false
+}
+
+// failuresCount reports whether OnlyFails takes the failures of r as evidence.
+func (j *Judge) failuresCount(r *route) bool {
+	// Even a route that the binary may lack counts, if no other route succeeds either.
+	if r.old.Added && j.total.lastGood == 0 {
+		return true
+	}
+	return !j.ignores(r)
+}
+
+// hasOnlyFailed reports whether the route has had failures other than refusals, and no success since the restart.
+func (s *failureStreak) hasOnlyFailed() bool {
+	hasFailed := s.counts.Failed > 0 || s.failedSeconds >= limits.AlreadyFailing
+	return hasFailed && s.lastGood == 0 && !s.refused()
 }
 
 // judgeTotal detects a new binary that serves no request successfully.

@@ -32,14 +32,10 @@ type value struct {
 // route.
 func (b *Baseline) makeSpace(full bool) (merged map[string]string) {
 	merged = map[string]string{}
-	for {
-		// After the first merge, the table is no longer full.
-		stillFull := full && len(merged) == 0
-		if !b.mergeVariable(stillFull, merged) {
-			break
+	if b.mergeVariable(full, merged) {
+		const stillFull = false // the first merge has made space
+		for b.mergeVariable(stillFull, merged) {
 		}
-	}
-	if len(merged) > 0 {
 		delete(b.Routes, traffic.Other) // it has the values for which there was no space
 		return merged
 	}
