@@ -93,27 +93,35 @@ func mountIDOf(all []mountLine, path string) (id uint64) {
 		listed[m.id] = true
 	}
 
-	// id is the mount reached so far, and starts at 0, above the top of the tree. Each round descends to the child
-	// mount that path enters first. No descent has more steps than there are mounts.
+	// Start at 0, above the top of the tree. No descent has more steps than there are mounts.
 	for range all {
-		var child *mountLine
-		for _, m := range all {
-			parent := m.parent
-			if parent == m.id || !listed[parent] {
-				parent = 0 // m is at the top of the tree
-			}
-			contains := m.point == "/" || path == m.point || strings.HasPrefix(path, m.point+"/")
-			comesFirst := child == nil || len(m.point) <= len(child.point)
-			if parent == id && contains && comesFirst {
-				child = &m
-			}
-		}
+		child := childMountToward(all, listed, id, path)
 		if child == nil {
 			break
 		}
 		id = child.id
 	}
 	return id
+}
+
+// childMountToward returns the child of the mount id that path enters first, or nil if it enters none. listed holds the
+// IDs in all. The mounts at the top of the tree count as children of 0.
+func childMountToward(all []mountLine, listed map[uint64]bool, id uint64, path string) (first *mountLine) {
+	for _, m := range all {
+		parent := m.parent
+		if parent == m.id || !listed[parent] {
+			parent = 0 // m is at the top of the tree
+		}
+		containsPath := m.point == "/" || path == m.point || strings.HasPrefix(path, m.point+"/")
+		if parent != id || !containsPath {
+			continue
+		}
+
+		if first == nil || len(m.point) <= len(first.point) { // path reaches a shorter mount point earlier
+			first = &m
+		}
+	}
+	return first
 }
 
 // unescapeMountinfo undoes the escapes of spaces, tabs, line ends and backslashes.

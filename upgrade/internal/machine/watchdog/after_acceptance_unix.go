@@ -92,39 +92,53 @@ func (w *watchdog) restart(how string, killed bool) int {
 		return 0
 	}
 
-	// Count the exit, and learn whether the crashes call for a rollback. If a turn or put-back has changed the files,
-	// Bakes is false, and the next start handles the exit.
-	var why journal.Failure // the reason for a rollback, if one is due
-	if state.Bakes() {
-		var crashed bool
-		crashed, err = w.countExit(started)
-		if !crashed {
-			w.log("it has exited cleanly, and is not started again")
-			return 0
-		}
-		if err == nil {
-			why, err = started.FailBake(ctx)
-		}
+	if !state.Bakes() { // a turn or put-back has changed the files, so the next start handles the exit
+		return w.restartWithoutRollback(ctx, started, state, how, nil)
 	}
+	return w.recoverFromCrash(ctx, started, state, how)
+}
 
-	rollsBack := why.Why != ""
-	if rollsBack {
-		w.log("it " + why.Why + "; the watchdog rolls back to the previous binary and starts it")
-		err = started.RestoreFiles(ctx, why)
-	} else {
-		w.log(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", state.Bake.Period(), how))
+// recoverFromCrash counts the exit of an observed server. If that was a crash, it execs the same binary again, or the
+// previous one after too many crashes. state is the journal before this exit, and how describes the exit. If
+// recoverFromCrash returns, the result is the watchdog's exit status.
+func (w *watchdog) recoverFromCrash(ctx context.Context, started *guard.Started, state journal.Journal,
+	how string) int {
+	crashed, err := w.countExit(started)
+	if !crashed {
+		w.log("it has exited cleanly, and is not started again")
+		return 0
 	}
 	if err != nil {
+		return w.restartWithoutRollback(ctx, started, state, how, err)
+	}
+
+	failure, err := started.FailBake(ctx)
+	if failure.Why == "" { // no rollback is due, or none is possible
+		return w.restartWithoutRollback(ctx, started, state, how, err)
+	}
+
+	w.log("it " + failure.Why + "; the watchdog rolls back to the previous binary and starts it")
+	if err := started.RestoreFiles(ctx, failure); err != nil {
 		w.logError(err)
+	}
+	const observed = false // the previous binary needs no watchdog
+	return w.execInstalled(ctx, started, observed)
+}
+
+// restartWithoutRollback logs how the server has died, and any problem in handling that, and execs the installed
+// binary. state is the journal before this exit. If it returns, the result is the watchdog's exit status.
+func (w *watchdog) restartWithoutRollback(ctx context.Context, started *guard.Started, state journal.Journal,
+	how string, problem error) int {
+	w.log(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", state.Bake.Period(), how))
+	if problem != nil {
+		w.logError(problem)
 	}
 
 	// The binary keeps crashing but cannot be rolled back, so slow down its restarts.
-	if !rollsBack && state.Bake.Crashes >= state.Bake.Limit {
+	if state.Bake.Crashes >= state.Bake.Limit {
 		state = w.pause(started.Program, state)
 	}
-
-	stillObserved := !rollsBack && state.Bakes()
-	return w.execInstalled(ctx, started, stillObserved)
+	return w.execInstalled(ctx, started, state.Bakes())
 }
 
 // escape restarts the last voter after a crash in Apply, so that it installs its prepared binary. If it returns, the

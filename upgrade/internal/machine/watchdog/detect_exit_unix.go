@@ -40,28 +40,38 @@ func (w *watchdog) run(messages <-chan message) int {
 			}
 
 		case <-ticker.C:
-			w.releaseClosed()
-			if w.Bake && !w.bakeActive() {
-				return 0
+			if status, over := w.handleTick(interval); over {
+				return status
 			}
-			if !w.overdue(interval) {
-				continue
-			}
-			// The server seems to hang, but a put-back command may merely have suspended it. Once the command has
-			// killed or resumed the server, the clock starts again.
-			if w.awaitPutBack() {
-				w.left = w.frozenLimit()
-				continue
-			}
-			if w.Bake {
-				return w.killFrozen()
-			}
-			return w.handleTimeout()
 
 		case <-w.server.gone:
 			return w.handleDeath(messages)
 		}
 	}
+}
+
+// handleTick does the watchdog's periodic work after interval has passed, and recovers a server that hangs. It reports
+// whether the watchdog should exit, and with which status.
+func (w *watchdog) handleTick(interval time.Duration) (status int, over bool) {
+	w.releaseClosed()
+	if w.Bake && !w.bakeActive() { // the observation has ended
+		return 0, true
+	}
+	if !w.overdue(interval) {
+		return 0, false
+	}
+
+	// The server seems to hang, but a put-back command may merely have suspended it. Once the command has killed or
+	// resumed the server, the clock starts again.
+	if w.awaitPutBack() {
+		w.left = w.frozenLimit()
+		return 0, false
+	}
+
+	if w.Bake {
+		return w.killFrozen(), true
+	}
+	return w.handleTimeout(), true
 }
 
 // handleSignal processes a signal that this process has received, and reports whether the watchdog should exit.

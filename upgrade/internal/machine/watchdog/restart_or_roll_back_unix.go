@@ -93,11 +93,8 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	}
 
 	// A server that has died after it was confirmed is no longer the watchdog's concern, unless the watchdog has killed
-	// it or monitors a restart. StartServes also covers an old binary that has died before it was replaced.
-	recovery := found.Recovery()
-	diedBeforeRename := found.Phase == journal.PhaseReplacing && found.Runs == swap.OldBinary
-	confirmed := recovery == journal.StartServes && !diedBeforeRename
-	if confirmed && !killed && !w.Restart {
+	// it or monitors a restart.
+	if diedConfirmed(found) && !killed && !w.Restart {
 		return 0
 	}
 
@@ -106,21 +103,35 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 		return 0
 	}
 
-	if recovery == journal.StartRollsBack {
+	if found.Recovery() == journal.StartRollsBack {
 		if !killed && w.deservesSecondStart(started) {
 			return w.startAgain(started, why)
 		}
 		why = w.explainExit(why)
 		w.rollBack(started, why)
-	} else {
-		// The files stay as they are: a rollback is unnecessary, impossible, or has already restored them.
-		if recovery == journal.StartRolledBack && !killed {
-			why = why.Reword("died during its rollback (%s)", w.describeExit())
-		}
-		w.log("it " + why.Why + "; the watchdog starts the installed binary")
+		return w.execAfterFailure(started, why)
 	}
 
-	err = started.ExecAgain(append(w.env, w.lent.passOnExec()...)) // returns only if it fails
+	// The files stay as they are: a rollback is unnecessary, impossible, or has already restored them.
+	if found.Recovery() == journal.StartRolledBack && !killed {
+		why = why.Reword("died during its rollback (%s)", w.describeExit())
+	}
+	w.log("it " + why.Why + "; the watchdog starts the installed binary")
+	return w.execAfterFailure(started, why)
+}
+
+// diedConfirmed reports whether found shows that the server was no longer on trial when it died.
+func diedConfirmed(found journal.Found) bool {
+	if found.Phase == journal.PhaseReplacing && found.Runs == swap.OldBinary {
+		return false // the old binary has died before it was replaced; its next start would serve too
+	}
+	return found.Recovery() == journal.StartServes
+}
+
+// execAfterFailure replaces this process with the installed binary, after the server has failed as why describes. It
+// returns, with the watchdog's exit status, only if the exec fails.
+func (w *watchdog) execAfterFailure(started *guard.Started, why journal.Failure) int {
+	err := started.ExecAgain(append(w.env, w.lent.passOnExec()...))
 	return w.logError(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why.Why, w.binary, err))
 }
 

@@ -90,25 +90,31 @@ func (i *Installation) name(ctx context.Context) string {
 // loadSharedName reads the name of the cluster or fleet from the record into i.shared. If the record has none, it
 // stores a new one.
 func (i *Installation) loadSharedName(ctx context.Context) {
-	name := deriveName(i.Fleet, rand.Text()) // for a fleet; a cluster is named after its members instead
-	mayWrite := true
-	if i.Fleet == "" {
-		members, err := i.Cluster.Members(ctx)
-		if err != nil || len(members) < 2 {
-			return
-		}
-		name = clusterName(members)
-		i.last = name // the fallback until a name is stored
-
-		// A cluster stores its name only after its first run. Until then it may have members without this library,
-		// which could not read the write.
-		run, _, _ := i.Store.Load(ctx, tracking.KeyRun)
-		mayWrite = len(run) > 0
+	if i.Fleet != "" {
+		i.loadOrStoreName(ctx, deriveName(i.Fleet, rand.Text()))
+		return
 	}
 
+	members, err := i.Cluster.Members(ctx)
+	if err != nil || len(members) < 2 {
+		return
+	}
+	i.last = clusterName(members) // the fallback until a name is stored
+
+	// A cluster stores its name only after its first run. Until then it may have members without this library, which
+	// could not read the write.
+	if run, _, _ := i.Store.Load(ctx, tracking.KeyRun); len(run) > 0 {
+		i.loadOrStoreName(ctx, i.last)
+		return
+	}
+	stored, _, _ := i.Store.Load(ctx, installationKey)
+	_ = json.Unmarshal(stored, &i.shared)
+}
+
+// loadOrStoreName reads the name in the record into i.shared. If the record has none, it first stores name.
+func (i *Installation) loadOrStoreName(ctx context.Context, name string) {
 	stored, rev, err := i.Store.Load(ctx, installationKey)
-	missing := err == nil && len(stored) == 0
-	if missing && mayWrite {
+	if err == nil && len(stored) == 0 {
 		// Read the name back, because another member may have been faster.
 		proposed, _ := json.Marshal(name)
 		_, _ = i.Store.Swap(ctx, installationKey, rev, proposed)

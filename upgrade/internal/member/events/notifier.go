@@ -158,56 +158,68 @@ func (n *Notifier) Run(ctx context.Context) {
 		return
 	}
 
-	var (
-		retry       <-chan time.Time
-		failures    int    // consecutive rounds that have failed
-		newestTried string // during the backoff after a failed round, the ID of that round's newest message
-	)
+	var retry deliveryRetry
 	for {
 		select {
 		case <-n.wakeup:
-		case <-retry:
-			newestTried = "" // the backoff is over
+		case <-retry.due:
+			retry.newestTried = "" // the backoff is over
 		case <-ctx.Done():
 			return
 		}
 
-		seen := n.seen.Load()
-		if seen == nil {
-			continue // the first observation wakes this loop again
+		if seen := n.seen.Load(); seen != nil { // otherwise the first observation wakes this loop again
+			n.deliveryRound(ctx, seen, &retry)
 		}
-		if seen.leads && seen.notified != "" {
-			// The run records that its result was already delivered, perhaps by an older library version.
-			n.outbox.remove(seen.notified)
-		}
+	}
+}
 
-		// Every member reads the outbox, but only the coordinator delivers.
-		pending, err := n.sync(ctx)
-		newest := ""
-		if seen.leads && len(pending) > 0 {
-			newest = pending[len(pending)-1].ID
-			if newest == newestTried {
-				continue // only a newer message ends the backoff early
-			}
-			err = errors.Join(err, n.deliverAll(ctx, pending))
-		}
+// A deliveryRetry is the schedule of the Notifier's next round, apart from wakeups.
+type deliveryRetry struct {
+	due         <-chan time.Time // nil if no round is scheduled
+	failures    int              // consecutive rounds that have failed
+	newestTried string           // during the backoff after a failed round, the ID of that round's newest message
+}
 
-		if err != nil {
-			newestTried = newest
-			retry = time.After(backoff.Delay(failures, minBackoff, maxBackoff))
-			failures++
-			// Not even a newer message ends a delay that the receiver has asked for.
-			wait.For(ctx, retryAfter(err))
-			continue
-		}
+// deliveryRound reads the outbox, delivers its messages if this member is the coordinator according to seen, and
+// schedules the next round in retry.
+func (n *Notifier) deliveryRound(ctx context.Context, seen *observation, retry *deliveryRetry) {
+	if seen.leads && seen.notified != "" {
+		// The run records that its result was already delivered, perhaps by an older library version.
+		n.outbox.remove(seen.notified)
+	}
 
-		newestTried = ""
-		failures = 0
-		retry = nil
-		if n.pending.Load() {
-			// Another member delivers the rest, unless this one becomes the coordinator.
-			retry = time.After(seen.poll)
-		}
+	pending, err := n.sync(ctx)
+	if !seen.leads || len(pending) == 0 {
+		n.scheduleRound(ctx, retry, seen.poll, "", err)
+		return
+	}
+
+	newest := pending[len(pending)-1].ID
+	if newest == retry.newestTried {
+		return // a backoff is running, and only a newer message ends it early
+	}
+	err = errors.Join(err, n.deliverAll(ctx, pending))
+	n.scheduleRound(ctx, retry, seen.poll, newest, err)
+}
+
+// scheduleRound updates retry after a round that has ended with err. newest is the ID of the newest message that the
+// round had to deliver, or "". poll is the interval at which to check for a change of the coordinator.
+func (n *Notifier) scheduleRound(ctx context.Context, retry *deliveryRetry, poll time.Duration, newest string,
+	err error) {
+	if err != nil {
+		retry.newestTried = newest
+		retry.due = time.After(backoff.Delay(retry.failures, minBackoff, maxBackoff))
+		retry.failures++
+		// Not even a newer message ends a delay that the receiver has asked for.
+		wait.For(ctx, retryAfter(err))
+		return
+	}
+
+	*retry = deliveryRetry{}
+	if n.pending.Load() {
+		// Another member delivers the rest, unless this one becomes the coordinator.
+		retry.due = time.After(poll)
 	}
 }
 

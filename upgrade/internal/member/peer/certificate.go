@@ -94,31 +94,38 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 		return cached.Certificate, cached.err
 	}
 
-	// Inspect both ports at the same time: m.Addr by a direct handshake, and the other through p.HTTP.
-	fresh := cachedCertificate{at: time.Now()}
-	var direct sync.WaitGroup
-	if https {
-		direct.Go(func() { fresh.Certificate, fresh.err = p.inspectCertificate(ctx, addr) })
-	}
-	inUse, resumed := p.certificateInUse(ctx, m)
-	direct.Wait()
-
-	// fresh now holds the result of the direct handshake. Let inUse compete with it, unless inUse comes from a resumed
-	// session. Such a session shows the certificate of its first handshake, which may have been renewed since.
-	superseded := resumed && !fresh.Until.IsZero()
-	if !inUse.Until.IsZero() && !superseded {
-		fresh.Certificate = slices.MinFunc([]Certificate{inUse, fresh.Certificate}, byUrgency)
-		fresh.rejected = inUse.rejected
-		fresh.err = nil
-	}
+	fresh := p.inspectBothPorts(ctx, m, addr, https)
 	if fresh.err != nil {
 		fresh.err = fmt.Errorf("upgrade: inspect the certificate of %s: %w", nameAndAddr(m), fresh.err)
 	}
-
 	if ctx.Err() == nil {
 		p.certificates.put(m.Addr, fresh)
 	}
 	return fresh.Certificate, fresh.err
+}
+
+// inspectBothPorts returns the more urgent of two certificates of m, which it inspects at the same time: the one that
+// p.HTTP gets and, if https is set, the one that a direct handshake with addr shows.
+func (p Client) inspectBothPorts(ctx context.Context, m cluster.Member, addr *url.URL, https bool) cachedCertificate {
+	direct := cachedCertificate{at: time.Now()}
+	var handshake sync.WaitGroup
+	if https {
+		handshake.Go(func() { direct.Certificate, direct.err = p.inspectCertificate(ctx, addr) })
+	}
+	inUse, resumed := p.certificateInUse(ctx, m)
+	handshake.Wait()
+
+	if inUse.Until.IsZero() { // p.HTTP has seen no certificate
+		return direct
+	}
+	if resumed && !direct.Until.IsZero() {
+		// A resumed session shows the certificate of its first handshake, which may have been renewed since.
+		return direct
+	}
+
+	urgent := slices.MinFunc([]Certificate{inUse, direct.Certificate}, byUrgency)
+	urgent.rejected = inUse.rejected // the direct handshake verifies nothing
+	return cachedCertificate{Certificate: urgent, at: direct.at}
 }
 
 // maxPooled limits how many pooled connections certificateInUse closes to get a new one.

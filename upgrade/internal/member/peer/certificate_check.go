@@ -69,7 +69,6 @@ func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member
 // certificateCheck checks that the certificate c of member is trusted, is not overdue for renewal, and lasts through a
 // run that may take as long as runTime.
 func (o *Others) certificateCheck(member string, c Certificate, runTime time.Duration, now time.Time) api.Check {
-	end := c.Until.UTC().Format(minuteLayout)
 	check := api.Check{
 		ID:        api.CheckCertificate,
 		Member:    member,
@@ -77,41 +76,53 @@ func (o *Others) certificateCheck(member string, c Certificate, runTime time.Dur
 		Skippable: true,
 		Result:    api.Pass,
 		At:        now,
-		Title:     "Its certificate is valid until " + end + ".",
+		Title:     "Its certificate is valid until " + c.Until.UTC().Format(minuteLayout) + ".",
 		Why:       "clients and other members reject a server whose certificate has expired",
 	}
 
 	left := c.Until.Sub(now)
 	overdue := left < renewBefore(c)
-	expiryBlocksRun := overdue && left < runTime
-
-	// Report a rejected certificate, unless its expiry blocks the run anyway, which is reported below.
-	if c.rejected != nil && !expiryBlocksRun {
-		check.Result = api.Fail
-		check.Title = "The certificate of " + member + " is not trusted by " + o.self + "."
-		check.Seen = c.rejected.Error()
-		check.Why = "members cannot open new connections to a server whose certificate they reject"
-		check.Fix = api.Fix{
-			Where: member,
-			Text:  "replace the certificate, or add its CA to the CA certificate file of every member",
-		}
-		// Our own certificate only warns: the others may trust a CA that this member does not.
-		if member != o.self {
-			check.Severity = api.Blocker
-		}
-		return check
+	switch {
+	case overdue && left < runTime: // the expiry blocks the run, whether or not the certificate is trusted
+		failOverdue(&check, c, left, runTime)
+	case c.rejected != nil:
+		o.failUntrusted(&check, c)
+	case overdue:
+		failOverdue(&check, c, left, runTime)
 	}
-	if !overdue {
-		return check
-	}
+	return check
+}
 
+// failUntrusted makes check report that this member rejects the certificate c.
+func (o *Others) failUntrusted(check *api.Check, c Certificate) {
+	member := check.Member
 	check.Result = api.Fail
-	check.Seen = "valid until " + end
+	check.Title = "The certificate of " + member + " is not trusted by " + o.self + "."
+	check.Seen = c.rejected.Error()
+	check.Why = "members cannot open new connections to a server whose certificate they reject"
+	check.Fix = api.Fix{
+		Where: member,
+		Text:  "replace the certificate, or add its CA to the CA certificate file of every member",
+	}
+
+	// Our own certificate only warns: the others may trust a CA that this member does not.
+	if member != o.self {
+		check.Severity = api.Blocker
+	}
+}
+
+// failOverdue makes check report that the certificate c, which expires after the time left, is overdue for renewal.
+// That blocks a run that may take as long as runTime, unless c outlasts it.
+func failOverdue(check *api.Check, c Certificate, left, runTime time.Duration) {
+	member := check.Member
+	check.Result = api.Fail
+	check.Seen = "valid until " + c.Until.UTC().Format(minuteLayout)
 	check.Fix = api.Fix{
 		Where: member,
 		Text: "renew " + cmp.Or(c.subject, "it") +
 			", and run restart if the server reads its certificate only at its start",
 	}
+
 	switch {
 	case left <= 0:
 		check.Severity = api.Blocker
@@ -123,7 +134,6 @@ func (o *Others) certificateCheck(member string, c Certificate, runTime time.Dur
 	default:
 		check.Title = "The certificate of " + member + " expires soon."
 	}
-	return check
 }
 
 // formatDuration rounds d to seconds, and formats it without trailing zero units.

@@ -168,43 +168,20 @@ func (p *archiveReader) backOff(id string, err error) bool {
 func (p *archiveReader) open() error {
 	var lastErr error
 	for {
-		// Note the record's position before listing the holders, so that pause, below, ends if another member reports
-		// the archive from now on. With "", Wait returns at once.
-		_, position, err := p.Record.Wait(p.ctx, "")
-		var holders []cluster.Member
-		if err == nil {
-			holders, err = p.holders()
-		}
+		holders, position, err := p.holdersAndPosition()
 		if err != nil {
 			lastErr = err
-		} else if len(holders) == 0 {
-			lastErr = errors.New("no member reports having it")
 		}
 
-		// Try each holder that is not in its backoff, and note when the first backoff ends.
-		nextRound := time.Now().Add(maxRetryDelay)
-		for _, holder := range holders {
-			id := string(holder.ID)
-			retry := p.source(id)
-			if time.Now().Before(retry.after) {
-				nextRound = earlier(nextRound, retry.after)
-				continue
-			}
-
-			err := p.openFrom(holder)
-			if err == nil {
-				return nil
-			}
-			if p.ctx.Err() != nil {
-				return context.Cause(p.ctx)
-			}
-			if failed := p.backOff(id, err); failed {
-				lastErr = err
-			}
-			nextRound = earlier(nextRound, retry.after) // backOff has just updated retry
+		nextRound, err := p.tryHolders(holders)
+		if p.body != nil { // a holder is sending
+			return nil
 		}
 		if p.ctx.Err() != nil {
 			return context.Cause(p.ctx)
+		}
+		if err != nil {
+			lastErr = err
 		}
 
 		if lastErr != nil && time.Since(p.lastProgress) >= reportAfter {
@@ -212,6 +189,41 @@ func (p *archiveReader) open() error {
 		}
 		p.pause(position, nextRound)
 	}
+}
+
+// holdersAndPosition returns the members to ask for the archive, or an error if there are none. position is that of the
+// record before they were listed, so a wait from there ends if another member reports the archive.
+func (p *archiveReader) holdersAndPosition() (holders []cluster.Member, position tracking.Revision, err error) {
+	_, position, err = p.Record.Wait(p.ctx, "") // with "", Wait returns at once
+	if err != nil {
+		return nil, position, err
+	}
+
+	holders, err = p.holders()
+	if err == nil && len(holders) == 0 {
+		err = errors.New("no member reports having it")
+	}
+	return holders, position, err
+}
+
+// tryHolders asks each of holders that is not in its backoff for the archive, until one sends it and p.body is set.
+// Otherwise it returns when the first backoff ends, and the last failure, if any. A busy member is no failure.
+func (p *archiveReader) tryHolders(holders []cluster.Member) (nextRound time.Time, failure error) {
+	nextRound = time.Now().Add(maxRetryDelay)
+	for _, holder := range holders {
+		id := string(holder.ID)
+		if inBackoff := time.Now().Before(p.source(id).after); !inBackoff {
+			err := p.openFrom(holder)
+			if err == nil || p.ctx.Err() != nil {
+				break
+			}
+			if failed := p.backOff(id, err); failed {
+				failure = err
+			}
+		}
+		nextRound = earlier(nextRound, p.source(id).after)
+	}
+	return nextRound, failure
 }
 
 // openFrom asks holder for the archive from the current offset, and makes the response the body that Read uses.
@@ -332,20 +344,13 @@ func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason,
 			return context.Cause(ctx)
 		}
 
-		// The data was corrupt. Start over, and prefer other members.
 		if errors.Is(err, archive.ErrDigest) {
-			senders := strings.Join(slices.Sorted(maps.Keys(reader.contributors)), " ")
-			note(reasons.WrongBytes, fmt.Sprintf("the archive from %s does not match its digest; retrying", senders))
-			reader.suspectContributors()
-			reader.rewind()
+			reader.discardCorrupt()
 			continue
 		}
 
 		// The reader itself never gives up, so the local store has failed.
-		var refusal *api.Refusal
-		if !errors.As(err, &refusal) {
-			refusal = f.Explain(err)
-		}
+		refusal := f.storeRefusal(err)
 		note(refusal.Reason, "cannot store the archive: "+err.Error())
 
 		delay := maxRetryDelay/2 + reader.jitter(maxRetryDelay/2)
@@ -357,4 +362,22 @@ func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason,
 		reader.rewind()
 		wait.For(ctx, delay)
 	}
+}
+
+// discardCorrupt reports that the downloaded archive does not match its digest, and starts over. The members that have
+// sent it become less preferred.
+func (p *archiveReader) discardCorrupt() {
+	senders := strings.Join(slices.Sorted(maps.Keys(p.contributors)), " ")
+	p.note(reasons.WrongBytes, fmt.Sprintf("the archive from %s does not match its digest; retrying", senders))
+	p.suspectContributors()
+	p.rewind()
+}
+
+// storeRefusal returns the refusal in err, an error of the local store, or converts err into one.
+func (f Fetcher) storeRefusal(err error) *api.Refusal {
+	var refusal *api.Refusal
+	if errors.As(err, &refusal) {
+		return refusal
+	}
+	return f.Explain(err)
 }

@@ -45,7 +45,12 @@ func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause e
 		answers[i].report, answers[i].err = o.client.Report(ctx, m)
 	})
 
-	found := o.tallyAnswers(members, answers)
+	return o.tallyAnswers(members, answers).diagnose(self, cause, admittedBefore)
+}
+
+// diagnose concludes from the other members' answers why self has failed to read the record with the error cause.
+// admittedBefore reports whether this process has read the record before.
+func (found tally) diagnose(self cluster.Member, cause error, admittedBefore func() bool) Isolation {
 	if found.unlisted {
 		return Isolation{Removed: true}
 	}

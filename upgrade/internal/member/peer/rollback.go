@@ -38,24 +38,34 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 			return
 		}
 
-		// The member has given no verdict, and will run its checks only once the run has begun. Until then, rely on its
-		// report in the record. A check that it has failed in an earlier rollback counts only if it is to be excluded.
-		changesVersion := v.Reports[id].Version != to
-		excluded := slices.Contains(l.Forget, id)
-		cannot[i] = v.KnownObstacle(id, to, excluded)
-		if cannot[i] == nil && l.RestoreData && changesVersion {
-			// The member would roll back without restoring its data. Without a data status, Restorable always refuses.
-			cannot[i] = datafiles.Restorable(id, nil, to)
-		}
+		// The member has given no verdict, and will run its checks only once the run has begun.
+		cannot[i] = rollbackObstacleInRecord(&v, id, to, l)
 
 		// The only voter that rolls back must transfer leadership to an excluded member. A library version that lacks
 		// the rollback check cannot do that either.
+		changesVersion := v.Reports[id].Version != to
 		if id == onlyVoter && changesVersion && lacksRollbackCheck(report, err) {
 			stuck = cannotTransferLeadership(id, to)
 		}
 	})
 
 	return slices.DeleteFunc(cannot, func(refusal *api.Refusal) bool { return refusal == nil }), stuck
+}
+
+// rollbackObstacleInRecord returns a refusal if the record shows that the member id, which has not checked itself,
+// cannot roll back to the version to with the options l.
+func rollbackObstacleInRecord(v *decide.View, id, to string, l decide.Launch) *api.Refusal {
+	// A check that the member has failed in an earlier rollback counts only if it is to be excluded.
+	countFailedCheck := slices.Contains(l.Forget, id)
+	if refusal := v.KnownObstacle(id, to, countFailedCheck); refusal != nil {
+		return refusal
+	}
+
+	if l.RestoreData && v.Reports[id].Version != to {
+		// The member would roll back without restoring its data. Without a data status, Restorable always refuses.
+		return datafiles.Restorable(id, nil, to)
+	}
+	return nil
 }
 
 // CheckRollbackNow returns a refusal if the members cannot carry out the rollback b, which is to follow an upgrade that

@@ -18,29 +18,44 @@ const excludedInterval = 10 * time.Second
 // toward the quorum like any other.
 func (r *Record) Members(ctx context.Context, run *tracking.Run) ([]cluster.Member, error) {
 	hasExcluded := run.Status == tracking.Working && len(run.Forgotten) > 0
-	askExcluded := hasExcluded && r.excludedDue()
-	if hasExcluded && !askExcluded {
-		for _, id := range run.Forgotten { // the excluded members
-			if id != r.c.Self {
-				ctx = cluster.Ignore(ctx, cluster.MemberID(id))
-			}
-		}
+	if !hasExcluded {
+		return r.listMembers(ctx)
+	}
+	if !r.excludedDue() {
+		return r.listMembers(r.ignoringExcluded(ctx, run))
 	}
 
+	members, err := r.listMembers(ctx)
+	if err != nil {
+		return members, err
+	}
+
+	// Remember whether all excluded members are healthy. If so, excludedDue permits a check on every call.
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.excludedHealthy = !slices.ContainsFunc(members, func(m cluster.Member) bool {
+		return !m.Healthy && slices.Contains(run.Forgotten, string(m.ID))
+	})
+	return members, nil
+}
+
+// listMembers asks the cluster for its members and their health.
+func (r *Record) listMembers(ctx context.Context) ([]cluster.Member, error) {
 	members, err := r.c.Cluster.Members(ctx)
 	if err != nil {
 		return members, fmt.Errorf("upgrade: members: %w", err)
 	}
-
-	// Remember whether all excluded members are healthy. If so, excludedDue permits a check on every call.
-	if askExcluded {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.excludedHealthy = !slices.ContainsFunc(members, func(m cluster.Member) bool {
-			return !m.Healthy && slices.Contains(run.Forgotten, string(m.ID))
-		})
-	}
 	return members, nil
+}
+
+// ignoringExcluded returns a context in which the cluster does not check the other members that run excludes.
+func (r *Record) ignoringExcluded(ctx context.Context, run *tracking.Run) context.Context {
+	for _, id := range run.Forgotten {
+		if id != r.c.Self {
+			ctx = cluster.Ignore(ctx, cluster.MemberID(id))
+		}
+	}
+	return ctx
 }
 
 // excludedDue reports whether it is time to check the health of the members that the run excludes. If so, it restarts

@@ -13,22 +13,9 @@ import (
 // so a conflict is not retried.
 func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) error) error {
 	key := tracking.MemberKey(r.c.Self)
-	report, rev := r.writtenReport()
-	if rev == "" {
-		// This process does not know the stored report, which another process may have written.
-		data, storedRev, err := r.c.Store.Load(ctx, key)
-		if err != nil {
-			return fmt.Errorf("upgrade: read our report: %w", err)
-		}
-		report, err = tracking.DecodeReport(data)
-		if err != nil {
-			return err
-		}
-		if r.yieldsToRival(report.Boot, storedRev) {
-			return fmt.Errorf("upgrade: another process keeps writing the report of %s: "+
-				"two servers have that ID, so change it on one of them", r.c.Self)
-		}
-		rev = storedRev
+	report, rev, err := r.reportToEdit(ctx, key)
+	if err != nil {
+		return err
 	}
 
 	if err := edit(&report); err != nil {
@@ -50,6 +37,29 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 	r.report = report
 	r.reportRev = rev
 	return nil
+}
+
+// reportToEdit returns this member's report, which is stored under key, and its revision. It returns an error if this
+// process has to yield to another one with the same member ID.
+func (r *Record) reportToEdit(ctx context.Context, key string) (tracking.Report, tracking.Revision, error) {
+	if written, rev := r.writtenReport(); rev != "" {
+		return written, rev, nil
+	}
+
+	// This process does not know the stored report, which another process may have written.
+	data, rev, err := r.c.Store.Load(ctx, key)
+	if err != nil {
+		return tracking.Report{}, "", fmt.Errorf("upgrade: read our report: %w", err)
+	}
+	report, err := tracking.DecodeReport(data)
+	if err != nil {
+		return tracking.Report{}, "", err
+	}
+	if r.yieldsToRival(report.Boot, rev) {
+		return tracking.Report{}, "", fmt.Errorf("upgrade: another process keeps writing the report of %s: "+
+			"two servers have that ID, so change it on one of them", r.c.Self)
+	}
+	return report, rev, nil
 }
 
 // writtenReport returns the last report that this process wrote, and its revision. The revision is "" if the report

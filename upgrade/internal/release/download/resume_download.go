@@ -109,10 +109,6 @@ func (t transfer) saveTo(ctx context.Context, path string) error {
 // fetchWithRetries appends the rest of the file to f, whose current size is have. It retries temporary errors with
 // backoff, and fails after maxStalls consecutive attempts without progress.
 func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) error {
-	failed := func(err error) *api.Refusal {
-		return fetchRefusal(reasons.DownloadFailed, "the archive", t.from, err)
-	}
-
 	furthest := have
 	stalls := 0
 	for t.size == 0 || have < t.size { // a size of 0 is unknown
@@ -134,26 +130,36 @@ func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) 
 		} else {
 			stalls++
 		}
-		pause := backoff.Delay(stalls, firstPause, maxPause)
+		if final := t.awaitRetry(ctx, err, stalls); final != nil {
+			return final
+		}
+	}
+	return nil
+}
 
-		// An error of the source is permanent, unless the source has named a time to retry.
-		var atSource *sourceError
-		if errors.As(err, &atSource) {
-			if atSource.missing {
-				return missingError{failed(err)}
-			}
-			if atSource.retryAt.IsZero() {
-				return failed(err)
-			}
-			pause = max(pause, time.Until(atSource.retryAt))
-		}
+// awaitRetry waits before the next attempt after err, and returns nil. If there is to be none, it returns the error of
+// the download. stalls is the number of consecutive attempts without progress.
+func (t transfer) awaitRetry(ctx context.Context, err error, stalls int) error {
+	failed := func() *api.Refusal { return fetchRefusal(reasons.DownloadFailed, "the archive", t.from, err) }
+	pause := backoff.Delay(stalls, firstPause, maxPause)
 
-		if stalls >= maxStalls || pause > maxPause {
-			return failed(err)
+	// An error of the source is permanent, unless the source has named a time to retry.
+	var atSource *sourceError
+	if errors.As(err, &atSource) {
+		if atSource.missing {
+			return missingError{failed()}
 		}
-		if wait.For(ctx, pause) != nil {
-			return failed(err)
+		if atSource.retryAt.IsZero() {
+			return failed()
 		}
+		pause = max(pause, time.Until(atSource.retryAt))
+	}
+
+	if stalls >= maxStalls || pause > maxPause {
+		return failed()
+	}
+	if wait.For(ctx, pause) != nil {
+		return failed()
 	}
 	return nil
 }

@@ -39,22 +39,34 @@ func (f *Folder) Compare(r feed.Release, d Draft) {
 func (f *Folder) compareKeys(r feed.Release, d Draft) {
 	// Report a signing key that the binary no longer embeds. Only releases with known embedded keys can show that.
 	examined := slices.DeleteFunc(slices.Clone(f.Feed.Releases), func(old feed.Release) bool { return old.Keys == nil })
-	var knownKeys []string // after the loop, the signing keys of the oldest predecessor; all others are new
-	for _, old := range predecessors(examined, r) {
+	earlier := predecessors(examined, r)
+	for _, old := range earlier {
 		if f.losesKey(old, r, d) {
 			f.warn("the binary of %s does not have the key that signs it, although %s has the key %s built in: unless "+
 				"servers now get the key from elsewhere, they will refuse every later release and withdrawal. If that is "+
 				"not intended, do not upload this feed", r.Version, old.Version, strings.Join(old.Keys, ", "))
 			return
 		}
-
-		knownKeys = old.SigningKeys
-		if knownKeys == nil { // an older publisher wrote the feed
-			knownKeys = slices.Concat(old.Keys, f.signers)
-		}
 	}
 
-	// Report each new signing key that the binary does not embed.
+	f.reportNewKeys(r, d, f.establishedKeys(earlier))
+}
+
+// establishedKeys returns the signing keys of the oldest of releases, which are sorted newest first.
+func (f *Folder) establishedKeys(releases []feed.Release) []string {
+	if len(releases) == 0 {
+		return nil
+	}
+	oldest := releases[len(releases)-1]
+	if oldest.SigningKeys == nil { // an older publisher wrote the feed
+		return slices.Concat(oldest.Keys, f.signers)
+	}
+	return oldest.SigningKeys
+}
+
+// reportNewKeys adds a warning or note for each key that signs r, is not among knownKeys, and is not embedded in the
+// binary. d is the draft of r.
+func (f *Folder) reportNewKeys(r feed.Release, d Draft, knownKeys []string) {
 	embedsKeys := len(r.Keys) > 0 || d.HasKey
 	for _, id := range r.SigningKeys {
 		if slices.Contains(r.Keys, id) || slices.Contains(knownKeys, id) {
@@ -102,30 +114,17 @@ func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) 
 // compareNewer adds a warning or note if the feed has releases with a higher counter than r, because servers that have
 // installed one of them never install r.
 func (f *Folder) compareNewer(r feed.Release) {
-	releases := f.Feed.Releases // the highest counter first
+	f.warnOfUnfixedWithdrawals(r)
 
 	// Among the releases after r that are not withdrawn, find the oldest, and the oldest in the channel of r.
 	var oldest, oldestInChannel *feed.Release
-	for i, newer := range slices.Backward(releases) {
-		if newer.Counter <= r.Counter {
+	for _, newer := range f.Feed.Releases { // the highest counter first, so the last match is the oldest
+		if newer.Counter <= r.Counter || newer.Withdrawn != "" {
 			continue
 		}
-
-		// Servers on a withdrawn release need a fix that is newer still, which would be in releases[:i].
-		if newer.Withdrawn != "" {
-			fixes := func(fix feed.Release) bool { return fix.Withdrawn == "" && fix.In(widestChannel(newer)) }
-			if !slices.ContainsFunc(releases[:i], fixes) {
-				f.warn("servers that have installed the withdrawn %s never install %s, even after a rollback: publish "+
-					"their fix with a version and counter above %[1]s", newer.Version, r.Version)
-			}
-			continue
-		}
-
-		if oldest == nil {
-			oldest = &releases[i]
-		}
-		if oldestInChannel == nil && newer.In(widestChannel(r)) {
-			oldestInChannel = &releases[i]
+		oldest = &newer
+		if newer.In(widestChannel(r)) {
+			oldestInChannel = &newer
 		}
 	}
 
@@ -136,6 +135,23 @@ func (f *Folder) compareNewer(r feed.Release) {
 		f.warn(backport, r.Version, oldestInChannel.Version)
 	} else if oldest != nil {
 		f.note(backport, r.Version, oldest.Version) // a newer pre-release is normal
+	}
+}
+
+// warnOfUnfixedWithdrawals warns of each withdrawn release with a higher counter than r, unless the feed has a fix that
+// is newer still. Servers on such a release cannot install r.
+func (f *Folder) warnOfUnfixedWithdrawals(r feed.Release) {
+	for i, release := range slices.Backward(f.Feed.Releases) { // the oldest first
+		if release.Counter <= r.Counter || release.Withdrawn == "" {
+			continue
+		}
+
+		newerStill := f.Feed.Releases[:i]
+		fixes := func(fix feed.Release) bool { return fix.Withdrawn == "" && fix.In(widestChannel(release)) }
+		if !slices.ContainsFunc(newerStill, fixes) {
+			f.warn("servers that have installed the withdrawn %s never install %s, even after a rollback: publish "+
+				"their fix with a version and counter above %[1]s", release.Version, r.Version)
+		}
 	}
 }
 

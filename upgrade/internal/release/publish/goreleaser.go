@@ -95,42 +95,61 @@ func (d *Dist) addBinaries(dir string, binaries []artifact) error {
 	// Universal binaries come last, and only fill in for missing builds.
 	stable.Sort(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
 
-	plainVariant := map[string]string{} // the variant of the plain build, by the folder of its platform
-	packedFile := map[string]string{}   // the file on disk, by its name in the archive
+	plain := plainVariants{}
 	for _, binary := range binaries {
 		file, err := locate(dir, binary.Path)
 		if err != nil {
 			return err
 		}
-		isUniversal := binary.Goarch == universal
 
 		for _, arch := range binary.architectures(file) {
-			// Choose the folder: that of the platform for a plain build, and a subdirectory for any other variant.
-			folder := path.Join("bin", binary.Goos, arch)
-			if plain, chosen := plainVariant[folder]; !chosen {
-				plainVariant[folder] = binary.variant()
-			} else if plain != binary.variant() && !isUniversal {
-				folder += "/" + binary.variant()
-			}
-
-			// Add the file unless its name is taken. It is no conflict if the same file has the name, since
-			// GoReleaser's format "binary" lists a file twice.
-			name := folder + "/" + binary.binary() + binary.Extra.Ext
-			takenBy := packedFile[name]
-			if takenBy == "" {
-				packedFile[name] = file
-				d.Files = append(d.Files, archive.PackFile{Name: name, Path: file})
-			} else if takenBy != file && !isUniversal {
-				return fmt.Errorf("%s and %s would both be %s: "+
-					"give the builds different names, or name the files as NAME=FILE", takenBy, file, name)
+			if err := d.addBinary(binary, file, plain.assignFolder(binary, arch)); err != nil {
+				return err
 			}
 		}
-
 		if !slices.ContainsFunc(d.Files, func(f archive.PackFile) bool { return f.Path == file }) {
 			d.leaveOut(binary, "not needed for any single platform")
 		}
 	}
 	return nil
+}
+
+// plainVariants holds the variant of each platform's plain build, by the folder of that platform in the archive.
+type plainVariants map[string]string
+
+// assignFolder returns the folder in the archive for binary on the architecture arch. The first variant that it sees
+// for a platform becomes the plain build, in the platform's folder. Any other variant gets a subdirectory.
+func (p plainVariants) assignFolder(binary artifact, arch string) string {
+	folder := path.Join("bin", binary.Goos, arch)
+	if _, chosen := p[folder]; !chosen {
+		p[folder] = binary.variant()
+	}
+
+	if binary.variant() == p[folder] || binary.Goarch == universal { // a universal binary fills in for a plain build
+		return folder
+	}
+	return folder + "/" + binary.variant()
+}
+
+// addBinary adds binary, which is at file on disk, to d.Files in folder. It adds nothing if the name is taken there,
+// and returns an error if that is a conflict.
+func (d *Dist) addBinary(binary artifact, file, folder string) error {
+	name := folder + "/" + binary.binary() + binary.Extra.Ext
+	i := slices.IndexFunc(d.Files, func(f archive.PackFile) bool { return f.Name == name })
+	if i < 0 {
+		d.Files = append(d.Files, archive.PackFile{Name: name, Path: file})
+		return nil
+	}
+
+	takenBy := d.Files[i].Path
+	if takenBy == file { // GoReleaser's format "binary" lists a file twice
+		return nil
+	}
+	if binary.Goarch == universal { // it only fills in for missing builds
+		return nil
+	}
+	return fmt.Errorf("%s and %s would both be %s: "+
+		"give the builds different names, or name the files as NAME=FILE", takenBy, file, name)
 }
 
 // releasedBinaries returns the binaries among all that belong in the release: in general, those that GoReleaser puts

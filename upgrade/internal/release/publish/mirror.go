@@ -70,7 +70,7 @@ func (f *Folder) mirrorArchives(ctx context.Context, source *download.Source, fe
 		if release.Withdrawn != "" {
 			continue
 		}
-		isNewest := i == 0 || i == newestStable
+		mustBeComplete := i == 0 || i == newestStable // only older releases may lack archives at the source
 
 		for _, a := range release.Archives {
 			if f.hasArchive(a) {
@@ -78,24 +78,27 @@ func (f *Folder) mirrorArchives(ctx context.Context, source *download.Source, fe
 			}
 			fetching(a.Path)
 			err := f.fetch(ctx, source, a)
-			if err == nil {
+			switch {
+			case err == nil:
 				f.Fetched = append(f.Fetched, a.Path)
-				continue
-			}
-
-			// Only the archives of older releases may be missing.
-			if isNewest || !missingAtSource(source, a, err) {
+			case !mustBeComplete && missingAtSource(source, a, err):
+				f.warnMissingAtSource(release, a)
+			default:
 				return err
-			}
-			if release.Required {
-				f.warn("%s is missing at the source, and %s is required: older servers cannot update from this "+
-					"mirror until the maintainer restores it", a.Path, release.Version)
-			} else {
-				f.warn("%s is missing at the source, so it cannot be installed from this mirror", a.Path)
 			}
 		}
 	}
 	return nil
+}
+
+// warnMissingAtSource warns that the mirror lacks the archive a of release, because its source does.
+func (f *Folder) warnMissingAtSource(release feed.Release, a feed.Archive) {
+	if release.Required {
+		f.warn("%s is missing at the source, and %s is required: older servers cannot update from this "+
+			"mirror until the maintainer restores it", a.Path, release.Version)
+		return
+	}
+	f.warn("%s is missing at the source, so it cannot be installed from this mirror", a.Path)
 }
 
 // missingAtSource reports whether err, from fetching a, means that source does not have it.

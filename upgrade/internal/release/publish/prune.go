@@ -86,19 +86,27 @@ func (f *Folder) pruneRelease(i int, pass prunePass) string {
 		release.Archives = nil
 		return "the archives of the withdrawn " + release.Version
 	}
-	if release.Required {
+
+	if !pass.dropsRelease(*release, newer) {
 		return ""
 	}
+	removed := "the release " + release.Version
+	f.Feed.Releases = slices.Delete(f.Feed.Releases, i, i+1)
+	return removed
+}
 
-	// A pre-release may go in any pass that gets here, and a stable release only in the pass for its kind.
-	isPrerelease := !release.In(feed.Stable)
-	isPatched := pass == prunePatched && superseded(*release, newer)
-	if isPrerelease || isPatched || pass == pruneOldReleases {
-		removed := "the release " + release.Version
-		f.Feed.Releases = slices.Delete(f.Feed.Releases, i, i+1)
-		return removed
+// dropsRelease reports whether this pass removes all of release, which is neither current nor withdrawn. newer holds
+// the releases after it.
+func (pass prunePass) dropsRelease(release feed.Release, newer []feed.Release) bool {
+	switch {
+	case release.Required: // older servers cannot update without it
+		return false
+	case !release.In(feed.Stable): // a pre-release
+		return pass >= prunePrereleases
+	case pass == prunePatched:
+		return superseded(release, newer)
 	}
-	return ""
+	return pass == pruneOldReleases
 }
 
 // offered reports whether r is neither withdrawn nor paused.

@@ -80,12 +80,22 @@ func (s *survey) updatesStopped(status api.StatusFeed) (version, text string, st
 		return excluded, withAdvice, excluded != ""
 	}
 
-	// The comparisons of pointers tell where the wait comes from.
-	downloadFailed := s.shared.Download != nil && why == s.shared.Download.Failed
-	if situation.FeedBlocked(status) != nil || why == s.answers[s.view.Self].Feed.Obstacle || downloadFailed {
+	if s.waitsOnFailure(status) {
 		return status.Latest, why.Message, true
 	}
 	return "", "", false
+}
+
+// waitsOnFailure reports whether status.Waiting, which is not nil, comes from a blocked feed, from this member's failed
+// attempt at the next step, or from a failed download. The status shares the pointers of the last two.
+func (s *survey) waitsOnFailure(status api.StatusFeed) bool {
+	if situation.FeedBlocked(status) != nil {
+		return true
+	}
+	if status.Waiting == s.answers[s.view.Self].Feed.Obstacle {
+		return true
+	}
+	return s.shared.Download != nil && status.Waiting == s.shared.Download.Failed
 }
 
 // notify sends the notifications that have not been sent yet to the application and the log, and records their IDs.

@@ -122,19 +122,29 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 		return f.unstageWithdrawn(ctx, s)
 	}
 
-	// Reassign a download to s.downloader once its current member has not answered for takeoverAfter.
-	downloaderAbsent := download.running() && s.answers[download.Member].Feed == nil
+	absentTooLong := f.trackDownloaderAbsence(s)
 	canReassign := s.downloader != "" && s.run.Status != tracking.Working
-	switch {
-	case !downloaderAbsent:
-		f.absentSince = time.Time{}
-	case f.absentSince.IsZero():
-		f.absentSince = time.Now()
-	case canReassign && time.Since(f.absentSince) >= takeoverAfter:
+	if absentTooLong && canReassign {
 		return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) { shared.Download.Member = s.downloader })
 	}
 
 	return f.storeAttempts(ctx, s)
+}
+
+// trackDownloaderAbsence notes since when the member that has the running download has not answered, and reports
+// whether that has lasted for takeoverAfter.
+func (f *Follower) trackDownloaderAbsence(s *survey) (tooLong bool) {
+	download := s.shared.Download
+	absent := download.running() && s.answers[download.Member].Feed == nil
+	if !absent {
+		f.absentSince = time.Time{}
+		return false
+	}
+	if f.absentSince.IsZero() {
+		f.absentSince = time.Now()
+		return false
+	}
+	return time.Since(f.absentSince) >= takeoverAfter
 }
 
 // unstageWithdrawn discards the staged release, which the feed has withdrawn, and then its finished download. It

@@ -197,35 +197,19 @@ func (s *survey) findSource(interval time.Duration) {
 func (s *survey) summarizeMembers() {
 	alarms := s.view.Alarms(s.answers)
 	for _, member := range s.view.Members {
-		id := string(member.ID)
-		report, answered := s.answers[id]
-		if !answered && member.Healthy { // fall back to the member's report in the record
-			observed := s.view.Reports[id]
-			report.Version = observed.Version
-			report.Platform = observed.Platform
-			report.Previous = observed.Previous
-		}
-		s.addMember(id, &report)
+		report := s.reportOrRecorded(member)
+		s.addMember(string(member.ID), &report)
 
-		versionUnknown := report.Version == ""
-		down := !member.Healthy && !answered
-		reportMissing := s.view.Reports != nil && versionUnknown
-		baking := report.Bake != nil && !report.Bake.Until.IsZero()
+		if s.view.Fleet && report.Version == "" {
+			continue // the member was skipped, or has only just joined
+		}
+		if fault := s.memberFault(member, &report); fault != nil {
+			s.unready = fault
+			continue
+		}
 		blockedByFault := s.unready != nil && s.unready.Reason != reasons.Baking // takes precedence over a bake time
-		switch {
-		case s.view.Fleet && versionUnknown:
-			// The member was skipped, or has only just joined.
-		case down || reportMissing:
-			s.unready = waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster",
-				"%s does not answer", id)
-		case member.Leader && answered && report.Feed == nil:
-			s.unready = waiting(reasons.NoFeed, "configure the feed on every member",
-				"the leader %s follows no feed", id)
-		case s.withdrawn(report.Version) || situation.AlarmOn(alarms, report.Version):
-			// The bake time of a faulty release must not hold up the fix.
-		case baking && !blockedByFault:
-			why := waiting(reasons.Baking, "", "%s is in its bake time", report.Bake.Version)
-			s.unready = until(report.Bake.Until, why)
+		if bake := s.bakeToAwait(&report, alarms); bake != nil && !blockedByFault {
+			s.unready = bake
 		}
 	}
 	if s.leaderID() == "" {
@@ -236,6 +220,47 @@ func (s *survey) summarizeMembers() {
 	s.versions = slices.Compact(s.versions)
 	slices.Sort(s.platforms)
 	s.platforms = slices.Compact(s.platforms)
+}
+
+// reportOrRecorded returns the answer of member. For a healthy member without one, it falls back to the version,
+// platform and previous binary that the record has.
+func (s *survey) reportOrRecorded(member cluster.Member) api.PeerReport {
+	report, answered := s.answers[string(member.ID)]
+	if !answered && member.Healthy {
+		recorded := s.view.Reports[string(member.ID)]
+		report.Version = recorded.Version
+		report.Platform = recorded.Platform
+		report.Previous = recorded.Previous
+	}
+	return report
+}
+
+// memberFault returns the fault of member that blocks automatic updates, judging by its report, or nil if it has none.
+func (s *survey) memberFault(member cluster.Member, report *api.PeerReport) *tracking.Waiting {
+	id := string(member.ID)
+	_, answered := s.answers[id]
+
+	down := !member.Healthy && !answered
+	reportMissing := s.view.Reports != nil && report.Version == "" // Reports is nil in the loop of a follower
+	if down || reportMissing {
+		return waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster",
+			"%s does not answer", id)
+	}
+	if member.Leader && answered && report.Feed == nil {
+		return waiting(reasons.NoFeed, "configure the feed on every member", "the leader %s follows no feed", id)
+	}
+	return nil
+}
+
+// bakeToAwait returns the wait for the bake time in a member's report, or nil if automatic updates need not wait.
+func (s *survey) bakeToAwait(report *api.PeerReport, alarms []api.Alarm) *tracking.Waiting {
+	if report.Bake == nil || report.Bake.Until.IsZero() {
+		return nil
+	}
+	if s.withdrawn(report.Version) || situation.AlarmOn(alarms, report.Version) {
+		return nil // the bake time of a faulty release must not hold up the fix
+	}
+	return until(report.Bake.Until, waiting(reasons.Baking, "", "%s is in its bake time", report.Bake.Version))
 }
 
 // addMember adds the version, platform, release counter and previous binary of the member id to s.
@@ -320,28 +345,32 @@ func (s *survey) addUnstaged() {
 		return
 	}
 
-	// First case: the release was unstaged after its run had failed.
 	unstagedAfterFailure := run.Reason != "" && run.CancelledBy == "" && run.Kind != tracking.KindRollback
 	if unstagedAfterFailure {
 		s.addAttempt(run.Archive.Version, byOperator, time.Time{})
 	}
+	if s.downloadUnstagedByOperator() {
+		s.tried[run.Archive.Version] = "was unstaged by an operator"
+		s.addAttempt(run.Archive.Version, byOperator, time.Time{})
+	}
+}
 
-	// Second case: the release was downloaded from the feed, and unstaged before its run started.
+// downloadUnstagedByOperator reports whether the release of s.run, which is an unstaged run, was downloaded from the
+// feed and then unstaged by an operator before it started.
+func (s *survey) downloadUnstagedByOperator() bool {
 	download := s.shared.Download
-	if download == nil || download.Version != run.Archive.Version {
-		return
+	if download == nil || download.Version != s.run.Archive.Version || !s.run.Started.IsZero() {
+		return false
 	}
-	removedByFleet := run.CancelledBy == decide.ByMemory // a restored backup had brought back a rolled-back release
-	if !run.Started.IsZero() || removedByFleet {
-		return
+	if s.run.CancelledBy == decide.ByMemory {
+		return false // the fleet has unstaged it, because a restored backup had brought back a rolled-back release
+	}
+	if download.Run == s.run.ID {
+		return true
 	}
 
-	// The download has either staged this run, or failed, as it does if it is unstaged while members fetch the archive.
-	interrupted := download.Failed != nil && download.Failed.Reason != reasons.StoreFull
-	if download.Run == run.ID || interrupted {
-		s.tried[download.Version] = "was unstaged by an operator"
-		s.addAttempt(download.Version, byOperator, time.Time{})
-	}
+	// A download that is unstaged while members fetch the archive fails. A full store is a failure of its own.
+	return download.Failed != nil && download.Failed.Reason != reasons.StoreFull
 }
 
 // feedSpelling returns a version as the feed spells it. Its binary, and so the record, may differ by a leading v.

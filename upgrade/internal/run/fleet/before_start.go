@@ -67,17 +67,17 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	v.Local.Withheld = true // the application has not started, so this member serves no clients
 	wants, _ := m.shouldCatchUp(&v)
 	able := wants && stored.Idle() && v.MayCatchUp()
-	attemptedAtLastStart := stored.Fleet.Waited
-	singleAttempt := able && !outdated && !attemptedAtLastStart
 
-	// Note the single attempt, or clear the note of the last start. Without the note, a failed attempt would repeat
-	// forever, so the attempt is not made if the write fails.
-	if singleAttempt != attemptedAtLastStart {
-		if err := m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = singleAttempt }); err != nil {
-			return outdated, nil
-		}
+	switch {
+	case stored.Fleet.Waited:
+		// The last start has made the single attempt. Clear its note, so that a later start may try again.
+		_ = m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = false })
+	case able && !outdated:
+		// Make the single attempt only if it can be noted. Otherwise a failed attempt would repeat forever.
+		err := m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = true })
+		return err == nil, nil
 	}
-	return outdated || singleAttempt, nil
+	return outdated, nil
 }
 
 // awaitRecord retries until it can read the run from the fleet's database. A binary that is on trial or in its bake
@@ -156,24 +156,30 @@ func (m *Member) awaitCatchUp(ctx, engineCtx context.Context) error {
 		}
 
 		// Until the deadline, wait while catching up may still succeed, or while the application cannot start anyway.
-		whyOutdated := view.Outdated()
-		recordRead := view.Self != ""
-		mayUseData := recordRead && whyOutdated == ""
-		worthWaiting := trying || !mayUseData
+		worthWaiting := trying || !mayUseSharedData(&view)
 		if worthWaiting && ctx.Err() == nil {
 			continue
 		}
-
-		// The member has not caught up. Start with this binary if it may use the data, and otherwise give up.
-		whyBehind := cmp.Or(obstacle, pendingReason(&view))
-		if mayUseData {
-			m.log.Warn("restarting to start the application with this binary", "not_caught_up", whyBehind)
-			return nil
-		}
-		m.started.AskedToEnd()
-		return fmt.Errorf("%s; it has not caught up in time: %s", cmp.Or(whyOutdated, m.id+" could not join"), whyBehind)
+		return m.giveUpCatchUp(&view, obstacle)
 	}
 	return errors.New("the server is being replaced, and must exit")
+}
+
+// mayUseSharedData reports whether the record has been read into view, and lets the running binary use the data.
+func mayUseSharedData(view *decide.View) bool { return view.Self != "" && view.Outdated() == "" }
+
+// giveUpCatchUp ends the wait of a member that has not caught up before its start, because of obstacle if that is set.
+// It returns nil if the application may start with this binary, and otherwise the reason why it may not.
+func (m *Member) giveUpCatchUp(view *decide.View, obstacle string) error {
+	whyBehind := cmp.Or(obstacle, pendingReason(view))
+	if mayUseSharedData(view) {
+		m.log.Warn("restarting to start the application with this binary", "not_caught_up", whyBehind)
+		return nil
+	}
+
+	m.started.AskedToEnd()
+	whyUnusable := cmp.Or(view.Outdated(), m.id+" could not join")
+	return fmt.Errorf("%s; it has not caught up in time: %s", whyUnusable, whyBehind)
 }
 
 // pendingReason explains why a member has not installed the fleet's target version yet, although no attempt has failed.

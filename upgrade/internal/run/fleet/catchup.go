@@ -100,18 +100,24 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 	m.mu.Unlock()
 	wait.Signal(m.viewChanged)
 
-	if needsFetch && fetchBegun && !newTarget { // the right fetch has already begun
-		return
-	}
-	if newTarget || !needsFetch { // any progress so far is of no use
-		m.stopFetching()
-		m.mu.Lock()
-		m.catchUp = catchUpState{target: targetKey(*v), why: whyBlocked}
-		m.mu.Unlock()
-	}
-	if needsFetch {
+	switch {
+	case !needsFetch:
+		m.resetCatchUp(v, whyBlocked)
+	case newTarget: // what was fetched so far is of no use
+		m.resetCatchUp(v, whyBlocked)
+		m.beginFetch(ctx, *v, 0)
+	case !fetchBegun:
 		m.beginFetch(ctx, *v, 0)
 	}
+}
+
+// resetCatchUp stops any fetch, and starts over with the target of v. whyBlocked is why the member cannot catch up with
+// that target, or "" if nothing blocks it.
+func (m *Member) resetCatchUp(v *decide.View, whyBlocked string) {
+	m.stopFetching()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.catchUp = catchUpState{target: targetKey(*v), why: whyBlocked}
 }
 
 // hasPreviousBinary reports whether the binary that this machine keeps for a rollback has that version, so that
@@ -163,29 +169,35 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 // whyNotRetried returns why a local rollback in the journal keeps this member from installing version now, or "" if
 // none does.
 func (m *Member) whyNotRetried(stored *journal.Journal, version string) string {
+	setback := stored.Setback // the last automatic rollback on this machine
 	failedIndex := slices.IndexFunc(stored.Failed, func(f journal.FailedBinary) bool { return f.Version == version })
 	markedFailed := failedIndex >= 0
-	setback := stored.Setback // the last automatic rollback on this machine
 
 	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
 	getsRetry := setback.Version == version && setback.Excused && setback.Repeats+1 < limits.MaxTries
-	if markedFailed && !getsRetry {
+	switch {
+	case markedFailed && !getsRetry:
 		return fmt.Sprintf("%s was rolled back here, and is not tried again "+
 			"without an upgrade with --skip-check %s: it %s",
 			version, precheck.FailedBefore, stored.Failed[failedIndex].Why)
-	}
-	if setback.Version == version && setback.Unexplained { // the exits of that release may have been intended
+	case setback.Version == version && setback.Unexplained: // the exits of that release may have been intended
 		return fmt.Sprintf("%s was rolled back here, and is not tried again without an upgrade: it %s",
 			version, setback.Why)
-	}
-
-	// A release that is marked as failed gets here only if it has a retry, which has to wait for RetryGap.
-	if markedFailed && m.started.Clock.Since(setback.At) < limits.RetryGap {
-		retryAt := m.started.Clock.Correct(setback.At).Add(limits.RetryGap)
-		return fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
-			version, retryAt.Format(time.RFC3339))
+	case markedFailed && getsRetry:
+		return m.whyRetryWaits(version, setback.At)
 	}
 	return ""
+}
+
+// whyRetryWaits returns why the retry of version, which was rolled back at the given time and excused, has to wait. It
+// returns "" once RetryGap has passed.
+func (m *Member) whyRetryWaits(version string, rolledBackAt time.Time) string {
+	if m.started.Clock.Since(rolledBackAt) >= limits.RetryGap {
+		return ""
+	}
+	retryAt := m.started.Clock.Correct(rolledBackAt).Add(limits.RetryGap)
+	return fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
+		version, retryAt.Format(time.RFC3339))
 }
 
 // beginFetch starts a goroutine that waits for pause, and then fetches the release that this member needs to catch up

@@ -46,9 +46,7 @@ func (m *Member) obtainFromFeed(ctx context.Context, v *decide.View, cause error
 		}
 		run := m.soloRun(v, candidate)
 		isTarget := candidate.Version == target.Version
-		// An intermediate release helps only by bringing newer keys, and only in an upgrade.
-		needsNewKeys := untrusted(cause) && run.Kind != tracking.KindRollback
-		if !isTarget && !needsNewKeys {
+		if !isTarget && !intermediateMayHelp(&run, cause) {
 			continue
 		}
 
@@ -64,12 +62,25 @@ func (m *Member) obtainFromFeed(ctx context.Context, v *decide.View, cause error
 		}
 	}
 
+	return catchUpStep{}, fmt.Errorf("cannot use the archive of %s: %v; %s",
+		target.Version, withoutUploadRemedy(cause), feedProblem)
+}
+
+// intermediateMayHelp reports whether run, which installs an intermediate release, may help a member that cannot use
+// the target's archive because of cause. Such a release helps only by bringing newer keys, and only in an upgrade.
+func intermediateMayHelp(run *tracking.Run, cause error) bool {
+	return untrusted(cause) && run.Kind != tracking.KindRollback
+}
+
+// withoutUploadRemedy drops the remedy from an *archive.Error, since that is meant for an upload. It returns any other
+// error unchanged.
+func withoutUploadRemedy(err error) error {
 	var invalid *archive.Error
-	if errors.As(cause, &invalid) { // drop its remedy, which is meant for an upload
-		detail, _, _ := strings.Cut(invalid.Detail, ";")
-		cause = errors.New(detail)
+	if !errors.As(err, &invalid) {
+		return err
 	}
-	return catchUpStep{}, fmt.Errorf("cannot use the archive of %s: %v; %s", target.Version, cause, feedProblem)
+	detail, _, _ := strings.Cut(invalid.Detail, ";")
+	return errors.New(detail)
 }
 
 // runsIntermediate reports whether the running binary was installed only as a step toward the fleet's target, because

@@ -95,11 +95,8 @@ func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journ
 	next := stored.Fleet
 
 	running := archive.Digest(v.Local.Digest)
-	binaryChanged := next.Program != "" && next.Program != running
-	upgraded := stored.New == running && !stored.Back && stored.Phase != journal.PhaseNone
-	if binaryChanged && !upgraded && m.started.PutBackFrom == "" {
-		// An operator or a requested rollback installed this binary, so do not replace it with the current target.
-		next.Pinned = inRecord.SetBy
+	if m.installedDeliberately(stored, running) {
+		next.Pinned = inRecord.SetBy // do not replace the binary with the current target
 	}
 	next.Program = running
 	if !slices.Contains(next.Ran, running) {
@@ -129,6 +126,18 @@ func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journ
 		next.Place = contested
 	}
 	return next
+}
+
+// installedDeliberately reports whether an operator or a requested rollback has installed the binary running, since the
+// fleet state of the journal stored was last updated.
+func (m *Member) installedDeliberately(stored *journal.Journal, running archive.Digest) bool {
+	if last := stored.Fleet.Program; last == "" || last == running {
+		return false // no change of the binary is known
+	}
+	if stored.New == running && !stored.Back && stored.Phase != journal.PhaseNone {
+		return false // an upgrade has installed it
+	}
+	return m.started.PutBackFrom == "" // otherwise a local rollback has restored it
 }
 
 // raiseVersionLimit returns the new minimum version: limit if that is higher than current and the running version meets

@@ -81,26 +81,39 @@ func (m *Member) AllowRollback() error { return m.started.Journal.Edit((*journal
 // remembers that, in memory and in the journal. Only the control loop calls it.
 func (m *Member) mustShareIrreversible(v decide.View) bool {
 	stored := m.started.Journal.Now()
-	running := archive.Digest(v.Local.Digest)
 	recorded := v.ShareIrreversible().Do == decide.ActNothing
 
-	// First case: this process has called NoWayBack.
-	pendingInProcess := m.started.CalledNoWayBack() && !m.irreversibleShared
-	if pendingInProcess && recorded {
+	// Make both calls, because each remembers a ban that the record has.
+	ofThisProcess := m.ownBanPending(recorded)
+	ofEarlierProcess := m.journalBanPending(&v, &stored, recorded)
+	return ofThisProcess || ofEarlierProcess
+}
+
+// ownBanPending reports whether this process has called NoWayBack, and had not found that ban in the fleet's record
+// before this call. recorded is whether the record has it now, which later calls remember.
+func (m *Member) ownBanPending(recorded bool) bool {
+	pending := m.started.CalledNoWayBack() && !m.irreversibleShared
+	if pending && recorded {
 		m.irreversibleShared = true
 	}
+	return pending
+}
 
-	// Second case: an earlier process called NoWayBack, and exited before it ran the engine. Only the journal shows it.
+// journalBanPending reports whether the journal stored forbids a rollback of the running binary, and the fleet's record
+// still allows one. That happens if a process calls NoWayBack, and exits before it runs the engine. recorded is whether
+// the record has the ban. Once no write is needed, journalBanPending notes that in the journal.
+func (m *Member) journalBanPending(v *decide.View, stored *journal.Journal, recorded bool) bool {
+	running := archive.Digest(v.Local.Digest)
 	target := stored.Target()
-	forbiddenInJournal := target != nil && target.Shut && target.New == running
-	if !forbiddenInJournal || stored.Fleet.Shared == running {
-		return pendingInProcess
+	banned := target != nil && target.Shut && target.New == running
+	if !banned || stored.Fleet.Shared == running {
+		return false
 	}
 	if !recorded && v.Unshared(target.OldVersion) { // the record still allows the previous version
 		return true
 	}
 
-	// The record needs no write for the journal's ban. If noting that fails, the next process shares the ban again.
+	// If the note fails, the next process shares the ban again.
 	_ = m.started.Journal.Note(func(j *journal.Journal) { j.Fleet.Shared = running })
-	return pendingInProcess
+	return false
 }

@@ -76,26 +76,32 @@ func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) 
 	for len(pending) > 0 && ctx.Err() == nil {
 		var changed []string
 		changed, position = m.awaitChanges(ctx, position)
-		healthy := pending // if the members cannot be listed, keep waiting for all
-		if members, err := m.Members(ctx); err == nil {
-			healthy = m.healthyPeers(members)
-		}
-
-		var stillPending []string
-		for _, id := range pending {
-			if mayHaveChanged(changed, answerKey(id)) {
-				if reply, found := m.readAnswer(ctx, id, q); found {
-					answers[id] = reply
-					continue
-				}
-			}
-			if _, isHealthy := slices.BinarySearch(healthy, id); isHealthy {
-				stillPending = append(stillPending, id)
-			}
-		}
-		pending = stillPending
+		pending = m.collectAnswers(ctx, q, pending, changed, answers)
 	}
 	return answers
+}
+
+// collectAnswers adds to answers what the members in pending have answered to q, given the keys that have changed in
+// the record. It returns the members to keep waiting for: those that have not answered, and are still healthy.
+func (m *Member) collectAnswers(ctx context.Context, q question, pending, changed []string,
+	answers map[string]peer.Answer) (stillPending []string) {
+	healthy := pending // if the members cannot be listed, keep waiting for all
+	if members, err := m.Members(ctx); err == nil {
+		healthy = m.healthyPeers(members)
+	}
+
+	for _, id := range pending {
+		if mayHaveChanged(changed, answerKey(id)) {
+			if reply, found := m.readAnswer(ctx, id, q); found {
+				answers[id] = reply
+				continue
+			}
+		}
+		if _, isHealthy := slices.BinarySearch(healthy, id); isHealthy {
+			stillPending = append(stillPending, id)
+		}
+	}
+	return stillPending
 }
 
 // post adds q to the open questions in the record, and drops stale ones. It returns the position of the record before

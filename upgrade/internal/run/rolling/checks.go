@@ -42,29 +42,39 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		}
 	}
 
-	// Those two groups go first, so that a repeated attempt with a bad setting or package harms no further member.
-	var pendingUnready, pendingUpToDate []string
-	for _, id := range want.Pending {
-		if unready[id] {
-			pendingUnready = append(pendingUnready, id)
-		} else if want.Installed && upToDate[id] {
-			pendingUpToDate = append(pendingUpToDate, id)
-		}
-	}
-	want.Pending = decide.Union(decide.Union(pendingUnready, pendingUpToDate), want.Pending)
+	want.Pending = safestRestartOrder(want, unready, upToDate)
 
 	// Do not stop a ready member while one outside the restart is unready. The gates of a cluster, which permit each
 	// restart, may not know of readiness.
-	stopsReadyMember := len(pendingUnready) < len(want.Pending)
+	stopsReadyMember := slices.ContainsFunc(want.Pending, func(id string) bool { return !unready[id] })
 	if stopsReadyMember && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady) {
 		if err := checkOthersReady(v, want, unready); err != nil {
 			return err
 		}
 	}
+	return r.checkSelfNamingHolders(ctx, v, want)
+}
 
-	// Check this member. A refusal also names the members that have the same installed file.
+// safestRestartOrder returns want.Pending, reordered so that a repeated attempt with a bad setting or package harms no
+// further member. Unready members go first. If want starts the installed files, the members in upToDate, which already
+// run theirs, come next.
+func safestRestartOrder(want *tracking.Restart, unready, upToDate map[string]bool) []string {
+	var first, second []string
+	for _, id := range want.Pending {
+		if unready[id] {
+			first = append(first, id)
+		} else if want.Installed && upToDate[id] {
+			second = append(second, id)
+		}
+	}
+	return decide.Union(decide.Union(first, second), want.Pending)
+}
+
+// checkSelfNamingHolders returns a refusal if this member rules out the rolling restart. The refusal also names the
+// members that have the same installed file.
+func (r *Restarter) checkSelfNamingHolders(ctx context.Context, v *decide.View, want *tracking.Restart) error {
 	var file decide.InstalledFile
-	err = r.checkSelf(ctx, includes(want, v.Self), want, &file)
+	err := r.checkSelf(ctx, includes(want, v.Self), want, &file)
 	var refusal *api.Refusal
 	if errors.As(err, &refusal) {
 		refusal.Message += r.describeHolders(ctx, *v, file.Digest, v.Self)

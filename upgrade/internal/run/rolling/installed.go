@@ -168,22 +168,29 @@ func (r *Restarter) checkSkippable(ctx context.Context, current *tracking.Restar
 
 	// A wait for MinHealthy that this process has not reported comes from an earlier process, which exited during it.
 	reported := current.Turn.Waiting
-	earlierProcessSoaked := reported != nil && reported.Reason == reasons.Soaking && !r.soaking
-	var err error
-	switch {
-	case earlierProcessSoaked:
-		err = errors.New("it keeps exiting")
-	case time.Since(r.c.Started.At) < current.Rules.MinHealthy:
+	if reported != nil && reported.Reason == reasons.Soaking && !r.soaking {
+		r.failSkippable(ctx, "it keeps exiting")
+		return nil
+	}
+
+	if time.Since(r.c.Started.At) < current.Rules.MinHealthy {
 		r.soaking = true
 		return r.waiting(reasons.Soaking, "already runs its file, but has only just started", "nothing")
-	default:
-		err = r.c.Health.Ready(ctx)
 	}
-	if err != nil && ctx.Err() == nil {
-		r.failure = r.waiting(reasons.ServerNotReady, "already runs its file, and is not ready: "+err.Error(),
-			"look at the log of "+r.c.Self+"; install a package that works, or fix its settings and restart it by name")
+	if err := r.c.Health.Ready(ctx); err != nil {
+		r.failSkippable(ctx, err.Error())
 	}
 	return nil
+}
+
+// failSkippable sets r.failure for a member that already runs its file, and is not ready for the reason why. It does
+// nothing if ctx is done, since that may be the cause.
+func (r *Restarter) failSkippable(ctx context.Context, why string) {
+	if ctx.Err() != nil {
+		return
+	}
+	r.failure = r.waiting(reasons.ServerNotReady, "already runs its file, and is not ready: "+why,
+		"look at the log of "+r.c.Self+"; install a package that works, or fix its settings and restart it by name")
 }
 
 // recordReadable stores whether the version from, which this process has replaced, could still read the data.

@@ -105,17 +105,15 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	local.Standby = r.c.Old.StandsBy()
 	local.BeforeStart = r.c.BeforeStart
 
-	// In this member's turn, this is either the old process, or the new one that the permitted restart has started.
-	hasTurn := currentTurn.Member == v.Self && current.InProgress() && !r.c.BeforeStart
-	isNewProcess := currentTurn.Member == v.Self && decide.Permitted(currentTurn) && currentTurn.OldBoot != v.Boot
-	if isNewProcess {
+	if startedByTurn(v, currentTurn) {
 		r.noteCut(ctx, r.c.App.TakeCut())
 	}
 	inRestart := cutoff.Restart(ctx, current.ID)
-	provesItself := hasTurn && isNewProcess
-	if provesItself {
+	role := r.roleInTurn(v, current, currentTurn)
+	switch {
+	case role == roleNewProcess:
 		r.observeNewProcess(inRestart, v, current)
-	} else if hasTurn && currentTurn.State == tracking.Granted && r.failure == nil {
+	case role == roleOldProcess && currentTurn.State == tracking.Granted && r.failure == nil:
 		r.observeOldProcess(inRestart, v, current)
 	}
 	if current.Installed && current.InProgress() {
@@ -127,24 +125,55 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	local.RequestAge = lease.Age()
 	local.Failure = r.failure
 	local.Confirmed = r.confirmed
+	return r.superviseUnproven(inRestart, v, currentTurn, role)
+}
 
-	// The rest decides whether this is a new process that is still unproven.
+// A turnRole is the part that this process plays in the current turn of a rolling restart.
+type turnRole int
+
+const (
+	roleNone       turnRole = iota // another member has the turn, no member has, or the application has not started
+	roleOldProcess                 // the process that the turn is to restart
+	roleNewProcess                 // the process that the turn has started
+)
+
+// roleInTurn returns the part that this process plays in currentTurn, the turn of the restart current.
+func (r *Restarter) roleInTurn(v *decide.View, current *tracking.Restart, currentTurn *tracking.Turn) turnRole {
+	hasTurn := currentTurn.Member == v.Self && current.InProgress() && !r.c.BeforeStart
+	switch {
+	case !hasTurn:
+		return roleNone
+	case startedByTurn(v, currentTurn):
+		return roleNewProcess
+	}
+	return roleOldProcess
+}
+
+// startedByTurn reports whether currentTurn has permitted an earlier process of this member to restart.
+func startedByTurn(v *decide.View, currentTurn *tracking.Turn) bool {
+	return currentTurn.Member == v.Self && decide.Permitted(currentTurn) && currentTurn.OldBoot != v.Boot
+}
+
+// superviseUnproven reports whether this is a new process that has not yet stayed ready long enough. If it has lost its
+// turn or run out of time, and its predecessor can take over, superviseUnproven shuts it down.
+func (r *Restarter) superviseUnproven(ctx context.Context, v *decide.View, currentTurn *tracking.Turn,
+	role turnRole) (unproven bool) {
 	if r.confirmed || r.c.BeforeStart {
 		return false
 	}
-	if !local.Standby { // no predecessor could take over
-		return provesItself
+	if !v.Local.Restart.Standby { // no predecessor could take over
+		return role == roleNewProcess
 	}
 
-	// The predecessor stands by. It takes over if this process has lost its turn or run out of time.
-	mayGoOn := hasTurn && !v.GivesUpRestart() && time.Since(r.c.Started.At) < currentTurn.Confirm
+	// The predecessor stands by. This process may go on while it has the turn, and time is left.
+	mayGoOn := role != roleNone && !v.GivesUpRestart() && time.Since(r.c.Started.At) < currentTurn.Confirm
 	if mayGoOn {
 		return true
 	}
 	if marks := r.c.Started.Barrier(); marks.From != "" && marks.Check(currentTurn.From, marks.From) != nil {
 		return false // the predecessor cannot use the data any more, so this process has to stay
 	}
-	r.withdraw(inRestart)
+	r.withdraw(ctx)
 	return true
 }
 
