@@ -164,25 +164,31 @@ func (t *tracker) read(p []byte) (int, error) {
 		if hold == nil {
 			return n, err
 		}
+		if err := t.waitOutHold(hold); err != nil {
+			return 0, err
+		}
+	}
+}
 
-		// Do not freeze a connection that has been active since the drain judged it idle.
-		if hasUnread(t.raw) {
-			t.resetSilence() // the server was late, and the client was not silent
-		}
-		if t.seq.Load() != hold.seq {
-			t.releaseHold(hold)
-			t.s.notify() // the drain must judge the connection again
-			continue
-		}
+// waitOutHold freezes a connection whose read a drain has interrupted, until the drain releases hold. It returns at
+// once if the connection has been active since the drain judged it idle, and fails if the connection is closed.
+func (t *tracker) waitOutHold(hold *hold) error {
+	if hasUnread(t.raw) {
+		t.resetSilence() // the server was late, and the client was not silent
+	}
+	if wasActive := t.seq.Load() != hold.seq; wasActive {
+		t.releaseHold(hold)
+		t.s.notify() // the drain must judge the connection again
+		return nil
+	}
 
-		// The connection is frozen from here on.
-		hold.parked.Store(true)
-		t.s.notify()
-		select {
-		case <-hold.release:
-		case <-t.closed:
-			return 0, net.ErrClosed
-		}
+	hold.parked.Store(true)
+	t.s.notify()
+	select {
+	case <-hold.release:
+		return nil
+	case <-t.closed:
+		return net.ErrClosed
 	}
 }
 

@@ -84,15 +84,7 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 	}
 	undo = sync.OnceFunc(func() { s.undrain(gates) })
 
-	err = s.drainSteps(ctx, d, gates)
-	if err != nil && cutoff.InRollback(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
-		// A rollback does not wait any longer, but must still stop accepting.
-		err = nil
-		if !s.paused.Load() { // the deadline passed during the lame-duck phase
-			err = s.stopAccepting(context.WithoutCancel(ctx), d, gates)
-		}
-	}
-	if err != nil {
+	if err := s.drainOrForcePause(ctx, d, gates); err != nil {
 		undo()
 		return nil, err
 	}
@@ -105,6 +97,23 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 	}
 	d.waited = time.Since(d.begun)
 	return undo, nil
+}
+
+// drainOrForcePause performs the steps of a drain. If they fail in a rollback, it only makes sure that the server has
+// stopped accepting, since a rollback proceeds anyway.
+func (s *Sockets) drainOrForcePause(ctx context.Context, d *drain, gates []*gate) error {
+	err := s.drainSteps(ctx, d, gates)
+	if err == nil || !cutoff.InRollback(ctx) {
+		return err
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return err // unlike a timeout, a cancellation stops a rollback too
+	}
+
+	if s.paused.Load() {
+		return nil
+	}
+	return s.stopAccepting(context.WithoutCancel(ctx), d, gates) // the drain has failed before its pause
 }
 
 // beginDrain registers a new drain, and returns it with the listeners to pause. It returns ErrDraining if another drain

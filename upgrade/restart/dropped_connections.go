@@ -25,15 +25,7 @@ func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 		return 0 // the connection has got as far as a request
 	}
 
-	// Find out what the client has spoken. Without evidence, it may be either protocol.
-	spoken := traffic.Plain | traffic.TLS
-	switch t.proto.Load() {
-	case tlsProto:
-		spoken = traffic.TLS
-	case plainProto, http2Proto:
-		spoken = traffic.Plain
-	}
-
+	spoken := t.spokenProtocols()
 	switch c := c.(type) {
 	case interface{ ConnectionState() tls.ConnectionState }: // the server speaks TLS
 		state := c.ConnectionState()
@@ -51,13 +43,31 @@ func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 		}
 	}
 
-	// Otherwise it counts only if the server has closed it early, while the client was still there.
-	fresh := t.raw != nil && http.ConnState(t.state.Load()) == http.StateNew
-	if !fresh || t.hungUp.Load() {
-		return 0
-	}
-	if age := time.Duration(t.s.now() - t.accepted); age < minClientTimeout {
+	if t.closedEarlyByServer() {
 		return spoken
 	}
 	return 0
+}
+
+// spokenProtocols returns the protocol that the client has spoken. Without evidence, it returns both.
+func (t *tracker) spokenProtocols() traffic.Protocol {
+	switch t.proto.Load() {
+	case tlsProto:
+		return traffic.TLS
+	case plainProto, http2Proto:
+		return traffic.Plain
+	}
+	return traffic.Plain | traffic.TLS
+}
+
+// closedEarlyByServer reports whether the server has closed a new connection while the client was still there, and too
+// soon for a timeout.
+func (t *tracker) closedEarlyByServer() bool {
+	if t.raw == nil {
+		return false // on a listener of the application, it is unknown who has closed it
+	}
+	if http.ConnState(t.state.Load()) != http.StateNew || t.hungUp.Load() {
+		return false
+	}
+	return time.Duration(t.s.now()-t.accepted) < minClientTimeout
 }

@@ -118,35 +118,44 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 		return
 	}
 
-	contentType := mediaType(h)
-	if contentType == "" && c.asked && flushed {
-		contentType = eventStreamType // the client has asked for server-sent events, so assume that it gets them
-	}
-
-	kind := ordinary
-	switch {
-	case isDownload(h):
-		// A download is ordinary, even if it is flushed.
-	case contentType == eventStreamType && c.method == http.MethodGet:
-		if !flushed { // the header can still be changed
-			c.askToReconnect(h)
-		}
-		if c.asked || flushed {
-			kind = eventStream
-		}
-	case flushed:
-		if c.asked || isStreamingType(contentType) {
-			kind = stream
-		}
-	}
-
+	kind := c.classifyResponse(h, flushed)
 	c.status = status
 	c.events = kind == eventStream
+
 	c.t.mu.Lock()
 	c.kind = kind
 	c.noteResponse(c.t, h, flushed)
 	c.t.mu.Unlock()
 	c.t.s.notify()
+}
+
+// classifyResponse returns the kind of a response with the header h. If the response has server-sent events and is not
+// flushed yet, it also passes h to askToReconnect.
+func (c *classifier) classifyResponse(h http.Header, flushed bool) responseKind {
+	contentType := mediaType(h)
+	if contentType == "" && c.asked && flushed {
+		contentType = eventStreamType // the client has asked for server-sent events, so assume that it gets them
+	}
+	if isDownload(h) {
+		return ordinary // even if it is flushed
+	}
+
+	// Events count as a stream once they are flushed, or earlier if the client has asked for them.
+	if contentType == eventStreamType && c.method == http.MethodGet {
+		if flushed {
+			return eventStream
+		}
+		c.askToReconnect(h) // the header can still be changed
+		if c.asked {
+			return eventStream
+		}
+		return ordinary
+	}
+
+	if flushed && (c.asked || isStreamingType(contentType)) {
+		return stream
+	}
+	return ordinary
 }
 
 // endStreams cancels the contexts of the server-sent event streams on t during a drain, so that their clients reconnect

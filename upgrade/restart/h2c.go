@@ -41,7 +41,6 @@ func (s *Sockets) hijackedTracker(c net.Conn) *tracker {
 // detectH2C marks the connection if package h2c has hijacked it to serve cleartext HTTP/2. A drain then waits for its
 // requests, unlike for other hijacked connections. detectH2C must be called before the state of t changes to next.
 func (t *tracker) detectH2C(next http.ConnState) {
-	wasHijacked := http.ConnState(t.state.Load()) == http.StateHijacked
 	if t.raw == nil {
 		return
 	}
@@ -50,19 +49,20 @@ func (t *tracker) detectH2C(next http.ConnState) {
 	case http.StateHijacked:
 		// Package h2c reports later states for its own wrapper, which hijackedTracker recognizes by this address.
 		t.s.hijacked.Store(t.raw.LocalAddr(), t)
-		if t.proto.Load() != http2Proto { // it did not begin with the preface of HTTP/2
-			return
+		if t.proto.Load() == http2Proto { // it began with the preface of HTTP/2
+			t.markH2C()
 		}
 	case http.StateActive, http.StateIdle:
 		// A hijacked connection reports these states only if package h2c serves it.
-		if !wasHijacked {
-			return
+		if http.ConnState(t.state.Load()) == http.StateHijacked {
+			t.markH2C()
 		}
-	default:
-		return
 	}
+}
 
-	// The connection is h2c. Its protocol is not yet HTTP/2 if it began as HTTP/1, with the header Upgrade: h2c.
+// markH2C records that package h2c serves the connection. Its protocol is not yet HTTP/2 if it began as HTTP/1, with
+// the header Upgrade: h2c.
+func (t *tracker) markH2C() {
 	t.proto.Store(http2Proto)
 	t.h2c.Store(true)
 	t.s.h2c.Store(true)

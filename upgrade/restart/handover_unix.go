@@ -106,25 +106,31 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	sched.ReserveThreads()
 	notified, _ := sdNotify(reloadingMessage())
 	h := &handOver{s: s, c: c, begun: time.Now(), unshare: func(bool) {}, hooks: linger.From(ctx)}
-	err := h.attempt(ctx, path)
-	if err == nil {
-		h.finishAndExit(ctx)
-		return nil // unreachable
+	if err := h.attempt(ctx, path); err != nil {
+		err = h.handleFailure(ctx, err)
+		keepsServing := !errors.Is(err, ErrNotReacquired)
+		if notified && keepsServing {
+			sdNotify(notifyReady)
+		}
+		return fmt.Errorf("restart: hand-over to %s: %w", path, err)
 	}
 
-	// The attempt has failed. If only an exec can continue, nothing is undone.
+	h.finishAndExit(ctx)
+	return nil // unreachable
+}
+
+// handleFailure undoes an attempt that has failed with err, as far as possible. It returns err, extended by the
+// outcome. The result wraps ErrNotReacquired if this process no longer serves.
+func (h *handOver) handleFailure(ctx context.Context, err error) error {
+	// If only an exec can continue, nothing is undone.
 	if errors.Is(err, cutoff.ErrNeedsExec) {
-		return fmt.Errorf("restart: hand-over to %s: %w: %w", path, ErrNotReacquired, err)
+		return fmt.Errorf("%w: %w", ErrNotReacquired, err)
 	}
+
 	if h.stopEarly == nil { // attempt sets it just before it starts the successor
 		err = fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
-
-	err = h.abort(ctx, err)
-	if notified && !errors.Is(err, ErrNotReacquired) {
-		sdNotify(notifyReady)
-	}
-	return fmt.Errorf("restart: hand-over to %s: %w", path, err)
+	return h.abort(ctx, err)
 }
 
 // attempt performs the reversible part of a hand-over. It drains and frees exclusive resources if the Release hook is
@@ -300,7 +306,13 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 			p.before, child.process.Pid, context.Cause(ctx))
 	}
 
-	// The successor has exited or closed the link. That is a failure unless it was confirmed first.
+	return h.judgeLostSuccessor(p)
+}
+
+// judgeLostSuccessor returns the result of the phase p once the successor has exited or closed the link. That is a
+// failure, unless the successor had completed p and was confirmed.
+func (h *handOver) judgeLostSuccessor(p phase) error {
+	child := h.child
 	if isClosed(p.done) && h.c.Until == UntilConfirmed && isClosed(child.confirmed) {
 		return nil
 	}
@@ -328,16 +340,7 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 		if stopErr := h.child.terminate(); stopErr != nil {
 			err = fmt.Errorf("%w; %w", err, stopErr)
 		}
-	}
-
-	// After a successor has run, the Resumable hook may forbid this process to continue. stopServing then sets
-	// h.retirement, so that the next branch applies.
-	if h.child != nil && h.retirement == nil && h.hooks.Resumable != nil {
-		dataOpen := !h.released
-		if why := h.hooks.Resumable(dataOpen); why != nil {
-			h.requestStop(why)
-			h.stopServing(context.WithoutCancel(ctx))
-		}
+		h.stopUnlessResumable(ctx)
 	}
 
 	// If this process has stopped serving, just now or while it stood by, it cannot resume.
@@ -365,6 +368,21 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 		h.undo()
 	}
 	return fmt.Errorf("%w; this process keeps serving", err)
+}
+
+// stopUnlessResumable asks the Resumable hook whether this process may continue after a successor has run. If not, it
+// stops serving, which sets h.retirement.
+func (h *handOver) stopUnlessResumable(ctx context.Context) {
+	alreadyStopped := h.retirement != nil
+	if alreadyStopped || h.hooks.Resumable == nil {
+		return
+	}
+
+	dataOpen := !h.released
+	if why := h.hooks.Resumable(dataOpen); why != nil {
+		h.requestStop(why)
+		h.stopServing(context.WithoutCancel(ctx))
+	}
 }
 
 // finishAndExit completes a successful hand-over. It makes the successor systemd's main process, closes the listeners,

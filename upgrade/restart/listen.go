@@ -247,17 +247,17 @@ func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile,
 		}
 		socket, err = convert(file)
 		file.Close()
-		if err != nil {
-			if h.managed() {
-				return socket, fmt.Errorf("%v: %w", h.key, err)
-			}
-			h.from = nil // the descriptor does not match its description, so open a new one
+		if err == nil {
+			h.file = socketFileOf(h.key)
+			return socket, nil
 		}
+		if h.managed() { // the service manager's socket cannot be replaced
+			return socket, fmt.Errorf("%v: %w", h.key, err)
+		}
+		h.from = nil // the descriptor does not match its description, so open a new one
 	}
 
-	if h.from == nil {
-		socket, h.displaced, err = bind(ctx, s, open)
-	}
+	socket, h.displaced, err = bind(ctx, s, open)
 	h.file = socketFileOf(h.key)
 	return socket, err
 }

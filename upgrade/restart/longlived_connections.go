@@ -73,43 +73,51 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 // then closes t. end is 0 if t has no grace period. leftToStop is true if the application's stop functions run after
 // the drain.
 func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, closes bool) {
-	grace := s.c.CloseAfter
-	quietPeriod := int64(s.c.Quiet)
-	end = s.long.notifiedAt.Load() + int64(grace)
-	// Allow time for the first request, because a graceful stop would mistake a new connection for an idle one.
-	firstRequestDue := t.accepted + quietPeriod
-	closable := t.raw != nil && v == serving && !t.opaque() // from a listener of s, and with a request in a handler
-
-	// An opaque (hijacked or non-HTTP) connection is left for the stop functions to close, unless CloseAfter is Never,
-	// which is negative.
-	if t.opaque() && grace >= 0 && leftToStop {
-		return firstRequestDue, false
+	if t.opaque() {
+		return s.opaqueGraceEnd(t, leftToStop)
 	}
+
+	// A drain closes an HTTP connection only if it came from a listener of s, and has a request in a handler.
+	if t.raw == nil || v != serving {
+		return 0, false
+	}
+	notifiedAt := s.long.notifiedAt.Load()
+	quietPeriod := int64(s.c.Quiet)
 
 	// Event streams are closed even without CloseAfter if their handlers have ignored their contexts. The last other
 	// response on the connection may still be on its way.
-	if grace == 0 && closable && t.onlyEventStreams() {
-		return max(end, t.answeredAt.Load()) + quietPeriod, true
+	if s.c.CloseAfter == 0 && t.onlyEventStreams() {
+		return max(notifiedAt, t.answeredAt.Load()) + quietPeriod, true
 	}
-
-	// Anything else is closed only with CloseAfter, and only if it came from a listener of s.
-	if grace <= 0 || t.raw == nil {
-		return 0, false
-	}
-	if t.opaque() {
-		return max(end, firstRequestDue), true
-	}
-	if v != serving {
+	if s.c.CloseAfter <= 0 { // not set, or Never
 		return 0, false
 	}
 
 	// An ordinary request on the connection still gets DrainBound to finish.
+	end = notifiedAt + int64(s.c.CloseAfter)
 	if newest := t.newestOrdinary(); !newest.IsZero() {
-		latestStart := s.long.notifiedAt.Load() + quietPeriod // a drain waits no longer
+		latestStart := notifiedAt + quietPeriod // a drain waits no longer
 		began := min(int64(newest.Sub(s.epoch)), latestStart)
 		end = max(end, began+int64(s.c.DrainBound))
 	}
 	return end, true
+}
+
+// opaqueGraceEnd implements graceEnd for a hijacked or non-HTTP connection.
+func (s *Sockets) opaqueGraceEnd(t *tracker, leftToStop bool) (end int64, closes bool) {
+	// Allow time for the first request, because a graceful stop would mistake a new connection for an idle one.
+	firstRequestDue := t.accepted + int64(s.c.Quiet)
+
+	grace := s.c.CloseAfter
+	switch {
+	case grace < 0: // Never
+		return 0, false
+	case leftToStop: // the stop functions close it
+		return firstRequestDue, false
+	case grace > 0: // the drain closes it
+		return max(s.long.notifiedAt.Load()+int64(grace), firstRequestDue), true
+	}
+	return 0, false
 }
 
 // newestOrdinary returns the start time of the newest request that is not a stream, or the zero time if there is none.

@@ -43,23 +43,25 @@ func judgeOpenRC(service string, option func(name string) (int, error)) error {
 	}
 
 	seen := fmt.Sprintf("supervise-daemon has respawn_max=%d", limit)
-	remaining := limit
-	period, err := option("respawn_period")
-	if err == nil && period > 0 {
-		// The limit applies to each period anew.
+
+	// With a period, the limit applies to each period anew.
+	if period, err := option("respawn_period"); err == nil && period > 0 {
 		if limit >= startsForRollback {
 			return nil
 		}
-		seen += fmt.Sprintf(" in respawn_period=%d", period)
-	} else {
-		// The limit is a total, of which earlier restarts have used a part.
-		used, _ := option("start_count")
-		seen += fmt.Sprintf(", and counts for as long as the service runs: %d so far", used)
-		remaining -= used
+		return respawnLimitError(service, seen+fmt.Sprintf(" in respawn_period=%d", period), limit)
 	}
 
+	// Otherwise it is a total, of which earlier restarts have used a part.
+	used, _ := option("start_count")
+	seen += fmt.Sprintf(", and counts for as long as the service runs: %d so far", used)
+	return respawnLimitError(service, seen, limit-used)
+}
+
+// respawnLimitError returns the error for an OpenRC service that has only restartsLeft. seen describes its settings.
+func respawnLimitError(service, seen string, restartsLeft int) error {
 	return &PolicyError{
-		Doubtful: remaining >= startsForRollback, // enough for now, but later crashes use them up
+		Doubtful: restartsLeft >= startsForRollback, // enough for now, but later crashes use them up
 		Seen:     seen,
 		Todo:     fmt.Sprintf("Set respawn_max=0 in /etc/init.d/%s, and restart the service.", service),
 		Command:  shellquote.Join("sudo", "rc-service", service, "restart"),

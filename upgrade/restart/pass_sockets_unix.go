@@ -37,6 +37,19 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 		state.Sockets = append(state.Sockets, file)
 	}
 
+	s.passHeldFiles(next, pass)
+
+	// Before Ready, there may also be inherited descriptors that the application has not requested yet.
+	for _, h := range s.inherited {
+		pass(h.handoffFile)
+	}
+	state.Counts.Passed = len(names) + len(state.Sockets)
+	return names, firstErr
+}
+
+// passHeldFiles calls pass for each descriptor that the application holds and that the new binary, next, should
+// inherit. It omits the service manager's sockets. s.mu must be held.
+func (s *Sockets) passHeldFiles(next features.Binary, pass func(handoffFile)) {
 	// Older library versions match a socket only by the spelling of its address, and do not close an inherited socket
 	// that blocks a bind. Detecting such a version may read the whole binary while clients wait, so it is done lazily.
 	nextIsOlder := sync.OnceValue(func() bool {
@@ -44,7 +57,6 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 		return !knowsAliases
 	})
 
-	// Pass what the application holds, except the service manager's sockets, which were passed above.
 	for _, h := range s.held {
 		raw, closedErr := h.conn.SyscallConn()
 		if closedErr != nil || h.managed() {
@@ -67,13 +79,6 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 			}
 		})
 	}
-
-	// Before Ready, there may also be inherited descriptors that the application has not requested yet.
-	for _, h := range s.inherited {
-		pass(h.handoffFile)
-	}
-	state.Counts.Passed = len(names) + len(state.Sockets)
-	return names, firstErr
 }
 
 // handoff returns the description of h for the new binary, which inherits it as descriptor fd. It includes the address

@@ -104,22 +104,21 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 
 	// If a drain came before the successor's start, the successor has reported the closed connections already, and the
 	// time that counts is the drain's.
-	closedConns := cut + owned
 	if h.released {
-		closedConns = 0
 		s.mu.Lock()
 		retirement.report.Waited = s.drain.waited
 		s.mu.Unlock()
+		retirement.cut = s.describeLostWork(stops, 0, stopErr)
+	} else {
+		retirement.cut = s.describeLostWork(stops, cut+owned, stopErr)
+		if why := context.Cause(clients); why != nil && retirement.cut != "" {
+			retirement.cut += ", because " + why.Error()
+		}
 	}
 
-	retirement.cut = s.describeLostWork(stops, closedConns, stopErr)
-	if retirement.cut == "" {
-		return
+	if retirement.cut != "" {
+		s.c.Logger.Warn("restart: the old process has cut work after its hand-over", "it", retirement.cut)
 	}
-	if why := context.Cause(clients); why != nil && !h.released {
-		retirement.cut += ", because " + why.Error()
-	}
-	s.c.Logger.Warn("restart: the old process has cut work after its hand-over", "it", retirement.cut)
 }
 
 // dismissClients stops the servers of the old process, and waits for its clients to disconnect. The contexts are those
@@ -210,11 +209,14 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 		}
 		return remaining == 0
 	})
-	if allGone {
-		return
+	if !allGone {
+		s.cutOffLingering(ctx)
 	}
+}
 
-	// The time is up. Stop reading from the idle connections, so that no request begins that would get no answer.
+// cutOffLingering stops serving the clients that remain when the old process of a hand-over has waited long enough.
+func (s *Sockets) cutOffLingering(ctx context.Context) {
+	// Stop reading from the idle connections, so that no request begins that would get no answer.
 	freezeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Quiet+freezeTimeout)
 	defer cancel()
 	poll(freezeCtx, func() bool {

@@ -160,7 +160,12 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 		return v.serveWhileDelayed()
 	}
 
-	// Nothing is in the way, so drain, and make sure that a valid request is on record.
+	return v.keepRestartRequested(turn)
+}
+
+// keepRestartRequested returns the step of a prepared member whose restart nothing delays. It drains, makes sure that a
+// valid request is on record, and waits for the answer.
+func (v *View) keepRestartRequested(turn tracking.Turn) Step {
 	if !v.Local.Drained {
 		return v.drainAndRequestRestart(turn)
 	}

@@ -334,31 +334,17 @@ func (v *View) endRestart(reason, cause, remedy string) Step {
 // failure, and may be "".
 func (v *View) markRestartFailed(restart *tracking.Restart, cause string) {
 	restart.Status = tracking.Failed
-	turn := restart.Turn
 
-	// The installed package may be at fault if a member was permitted to start it. That is not so if the old process
-	// itself ends the restart, unless the reason is that the restart has failed.
-	if restart.Installed && Permitted(turn) {
-		isOldProcess := turn.OldBoot == v.Boot
-		if !isOldProcess || restart.Reason == reasons.RestartFailed {
-			irreversible := restart.NoWayBack == turn.Digest
-			isLocal := turn.Member == v.Self
-			restart.Do = situation.PackageAdvice(turn.Member, turn.From, irreversible, isLocal)
-		}
+	if v.mayBlamePackage(restart) {
+		turn := restart.Turn
+		irreversible := restart.NoWayBack == turn.Digest
+		isLocal := turn.Member == v.Self
+		restart.Do = situation.PackageAdvice(turn.Member, turn.From, irreversible, isLocal)
 	}
 
-	// Name the members that have had no turn. Pending is bounded, and omits those whose IDs sort after restart.After.
-	untouched := slices.DeleteFunc(slices.Clone(restart.Pending), func(id string) bool {
-		return turn != nil && turn.Member == id
-	})
-	if restart.After != "" {
-		unlisted := memberIDsWhere(v.Members, func(id string) bool { return id > restart.After })
-		untouched = append(untouched, unlisted...)
-	}
-	if len(untouched) > 0 {
+	if untouched := v.membersWithoutRestartTurn(restart); len(untouched) > 0 {
 		restart.Result += "; not restarted: " + nameMembers(untouched)
 	}
-
 	if cause != "" {
 		restart.Result = cause + "; " + restart.Result
 	}
@@ -366,6 +352,33 @@ func (v *View) markRestartFailed(restart *tracking.Restart, cause string) {
 		restart.Reason = reasons.Cancelled
 		restart.Result = "cancelled" + By(restart.CancelledBy) + "; " + restart.Result
 	}
+}
+
+// mayBlamePackage reports whether the installed package may be the cause of the early end of restart.
+func (v *View) mayBlamePackage(restart *tracking.Restart) bool {
+	if !restart.Installed || !Permitted(restart.Turn) {
+		return false // no member was about to start the package
+	}
+
+	// The member's old process is still running, so it suspects the package only if it has failed to start it.
+	if isOldProcess := restart.Turn.OldBoot == v.Boot; isOldProcess {
+		return restart.Reason == reasons.RestartFailed
+	}
+	return true
+}
+
+// membersWithoutRestartTurn returns the members that have had no turn in restart.
+func (v *View) membersWithoutRestartTurn(restart *tracking.Restart) []string {
+	members := slices.DeleteFunc(slices.Clone(restart.Pending), func(id string) bool {
+		return restart.Turn != nil && restart.Turn.Member == id
+	})
+
+	// Pending is bounded, and omits the members whose IDs sort after restart.After.
+	if restart.After != "" {
+		unlisted := memberIDsWhere(v.Members, func(id string) bool { return id > restart.After })
+		members = append(members, unlisted...)
+	}
+	return members
 }
 
 // sameWait reports whether a and b, which may be nil, describe the same wait. It ignores messages, because a hook may

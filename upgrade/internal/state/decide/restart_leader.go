@@ -339,26 +339,36 @@ func (v *View) RestartWitnesses(s Step) (members []cluster.Member) {
 		return nil
 	}
 
-	// Compare the turn before and after s, to see what the step does.
-	before := v.Run.Restart.Turn
-	after := before
-	if s.Run.Restart != nil {
-		after = s.Run.Restart.Turn
-	}
-	grants := before == nil && after != nil
-	permits := !Permitted(before) && Permitted(after)
-	transfers := s.Do == ActTransferLeadership && v.Run.Turn(v.Self) == nil // a rollback's turn has its own witnesses
-	if !grants && !permits && !transfers {
+	if !v.restartStepNeedsWitnesses(&s) {
 		return nil
 	}
 
+	turn := v.Run.Restart.Turn
 	for _, m := range v.Members {
 		id := string(m.ID)
 		otherHealthyVoter := m.Voter && m.Healthy && id != v.Self
-		hasTurn := before != nil && before.Member == id
+		hasTurn := turn != nil && turn.Member == id
 		if otherHealthyVoter && !hasTurn {
 			members = append(members, m)
 		}
 	}
 	return members
+}
+
+// restartStepNeedsWitnesses reports whether s transfers leadership, grants a turn or permits a restart, as a part of
+// the rolling restart in progress.
+func (v *View) restartStepNeedsWitnesses(s *Step) bool {
+	// A transfer during a turn of the run belongs to a rollback, which has its own witnesses.
+	if s.Do == ActTransferLeadership && v.Run.Turn(v.Self) == nil {
+		return true
+	}
+	if s.Run.Restart == nil {
+		return false // the step does not change the restart
+	}
+
+	before := v.Run.Restart.Turn
+	after := s.Run.Restart.Turn
+	grants := before == nil && after != nil
+	permits := !Permitted(before) && Permitted(after)
+	return grants || permits
 }

@@ -267,12 +267,9 @@ func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *tracking.Run 
 // afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn, and marks the
 // turn as accepted once it has stayed ready.
 func (v *View) afterRestart(turn tracking.Turn) Step {
-	restart := v.Run.Restart
-	local := &v.Local.Restart
-
 	// A wrong binary or repeated exits fail a restart, but not a drain: a patch may have installed a package, and a
 	// failure would end the reservation of this member's absence, which keeps others from being drained.
-	mayFail := !restart.Drain
+	mayFail := !v.Run.Restart.Drain
 
 	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
 	if mayFail && turn.Digest != v.Local.Digest && !runsFleetTarget {
@@ -288,7 +285,7 @@ func (v *View) afterRestart(turn tracking.Turn) Step {
 			next.Attempt = 1
 		})
 	}
-	if turn.NewBoot != v.Boot {
+	if turn.NewBoot != v.Boot { // an earlier new process has exited
 		if mayFail && turn.Attempt >= MaxAttempts {
 			cause := fmt.Sprintf("%s exited %d times after its restart", v.Self, turn.Attempt)
 			return v.endRestart(reasons.RestartFailed, cause, fixSettings(v.Self))
@@ -302,6 +299,14 @@ func (v *View) afterRestart(turn tracking.Turn) Step {
 	if turn.State == tracking.Accepted {
 		return Step{} // the leader ends the turn
 	}
+	return v.awaitReadyAfterRestart(turn)
+}
+
+// awaitReadyAfterRestart returns the step of a new process that has announced itself in its turn of a rolling restart,
+// and is not accepted yet.
+func (v *View) awaitReadyAfterRestart(turn tracking.Turn) Step {
+	restart := v.Run.Restart
+	local := &v.Local.Restart
 
 	// Accept this process once it has been ready for MinHealthy, and no old process stands by to take over.
 	if local.Confirmed && !local.Standby {

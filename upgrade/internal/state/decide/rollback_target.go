@@ -52,7 +52,11 @@ func (v *View) LeadsForward(to string) bool {
 		}
 	}
 
-	// Otherwise the target must be newer than some member's version, and older than none.
+	return v.isNewerThanRunning(to)
+}
+
+// isNewerThanRunning reports whether the version to is newer than some member's version, and older than none.
+func (v *View) isNewerThanRunning(to string) bool {
 	newer := false
 	for _, m := range v.Members {
 		order, ordered := version.Compare(to, v.runningVersion(string(m.ID)))
@@ -103,17 +107,24 @@ func (v *View) RollbackPlan() api.StatusRollback {
 		}
 	}
 
-	// A version that is left over from an unfinished release is no target if some members lack it, unless it is a
-	// fleet's recorded rollback target, or an operator may name it.
-	if len(plan.Cannot) > 0 && v.neverRanOnAll(plan.To) {
-		chosen := plan.To == v.recordedTarget() || slices.Contains(plan.ByName, plan.To)
-		if !chosen {
-			return api.StatusRollback{Members: []string{}, Cannot: []string{}, ByName: plan.ByName}
-		}
+	if v.isUnusableLeftover(&plan) {
+		return api.StatusRollback{Members: []string{}, Cannot: []string{}, ByName: plan.ByName}
 	}
 
 	plan.Further = run.Kind == tracking.KindRollback && run.Status == tracking.Finished && !v.AnyOffTarget()
 	return plan
+}
+
+// isUnusableLeftover reports whether the target of plan must be dropped, because it is merely left over from an
+// unfinished release, and some members cannot roll back to it.
+func (v *View) isUnusableLeftover(plan *api.StatusRollback) bool {
+	if len(plan.Cannot) == 0 || !v.neverRanOnAll(plan.To) {
+		return false
+	}
+	if plan.To == v.recordedTarget() {
+		return false // a fleet has recorded it as its rollback target
+	}
+	return !slices.Contains(plan.ByName, plan.To) // a target that an operator may name stays too
 }
 
 // takesPartInRollback reports whether a rollback to version to has to replace the binary of member id. rebuilt means
@@ -197,40 +208,50 @@ func (v *View) rollbackTarget() string {
 
 	// A rollback that is queued, in progress or failed keeps its target.
 	run := &v.Run
-	isRollback := run.Kind == tracking.KindRollback
-	working := run.Status == tracking.Working
 	if run.GoesBack() {
 		return run.Back.To
 	}
-	rollingBack := working && isRollback
+	rollingBack := run.Kind == tracking.KindRollback && run.Status == tracking.Working
 	if rollingBack || v.ResumesRollback() {
 		return run.Archive.Version
 	}
 
-	if working {
+	if run.Status == tracking.Working { // an upgrade
 		return v.versionBeforeRun()
 	}
+	if run.Kind == tracking.KindRollback && run.Status == tracking.Finished {
+		return v.targetAfterFinishedRollback()
+	}
+	return v.targetFromHistoryOrRebuild()
+}
 
-	if isRollback && run.Status == tracking.Finished {
-		if !v.AnyOffTarget() {
-			// All members have rolled back, so the next rollback goes one version further.
-			further := v.TargetFromHistory()
-			if further == run.From {
-				return "" // a repeated rollback does not undo itself
-			}
-			return further
+// targetAfterFinishedRollback returns the default target of a rollback that follows a finished one, or "".
+func (v *View) targetAfterFinishedRollback() string {
+	// If all members have rolled back, the next rollback goes one version further.
+	if !v.AnyOffTarget() {
+		further := v.TargetFromHistory()
+		if further == v.Run.From {
+			return "" // a repeated rollback does not undo itself
 		}
-		if v.anyHas(run.Archive.Version) && !v.rollbackLost(run.Archive.Version) {
-			// Some members are not at the target yet, so repeat the rollback. If members of a fleet have moved on to
-			// another release, undo that release instead.
-			_, before := v.aheadOfTarget()
-			return cmp.Or(before, run.Archive.Version)
-		}
+		return further
 	}
 
+	// Some members are not at the target yet, so repeat the rollback if that is still possible. If members of a fleet
+	// have moved on to another release, undo that release instead.
+	target := v.Run.Archive.Version
+	if v.anyHas(target) && !v.rollbackLost(target) {
+		_, before := v.aheadOfTarget()
+		return cmp.Or(before, target)
+	}
+	return v.targetFromHistoryOrRebuild()
+}
+
+// targetFromHistoryOrRebuild returns the rollback target that follows from the version history. Without one, it returns
+// the running version if the local member keeps another build of it, and otherwise "".
+func (v *View) targetFromHistoryOrRebuild() string {
 	target := v.TargetFromHistory()
 	if target == "" && v.Local.Rebuilt {
-		return v.Local.Previous // another build of the running version
+		return v.Local.Previous
 	}
 	return target
 }
@@ -382,18 +403,22 @@ func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) 
 		return cannot[0] // no member is left to roll back
 	}
 
-	// An exclusion is justified if the member is unable to roll back. In a fleet, it is enough that the member does not
-	// keep the target, because whether it accepts the target's archive shows only after the download.
+	// The exclusions that the rollback does not justify follow the rules of an upgrade.
+	return v.CheckExcludable(v.unjustifiedExclusions(excluded, unable))
+}
+
+// unjustifiedExclusions returns the members of excluded that could take part in the rollback. unable lists the members
+// that are known to be unable to.
+func (v *View) unjustifiedExclusions(excluded, unable []string) []string {
+	// In a fleet, it is enough that the member does not keep the target, because whether it accepts the target's
+	// archive shows only after the download.
 	justified := unable
 	if v.Fleet && len(excluded) > 0 {
 		to := v.RollbackPlan().To
 		lacking := memberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })
 		justified = slices.Concat(unable, lacking)
 	}
-
-	// All other exclusions follow the rules of an upgrade, which excludes only unreachable members.
-	others := slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
-	return v.CheckExcludable(others)
+	return slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
 }
 
 // refuseBlockedRollback returns one refusal for blocking, the refusals of the members that cannot roll back and are not

@@ -43,28 +43,22 @@ func undoesFinished(r *tracking.Run) bool { return ranLast(r) != "" && ranLast(r
 func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 	old := &v.Run
 
-	// A retry inherits the marks of the earlier attempt. Any other rollback may follow a failed upgrade.
-	var troubled, damaged bool
 	if rollback.RetryOf != "" && rollback.RetryOf == old.ID {
-		troubled = old.Troubled == old.ID
-		damaged = old.Damaged == old.ID
-	} else {
-		upgradeFailed := old.Kind != tracking.KindRollback && old.Reason != "" && old.Reason != reasons.Cancelled
-		troubled = upgradeFailed && old.Archive.Version == rollback.From
+		// A retry inherits the marks of the earlier attempt.
+		if old.Troubled == old.ID {
+			rollback.Troubled = rollback.ID
+		}
+		if old.Damaged == old.ID {
+			rollback.Damaged = rollback.ID
+		}
+	} else if isFailedUpgradeTo(old, rollback.From) {
+		rollback.Troubled = rollback.ID
 	}
 
 	// An alarm about any release that the rollback leaves counts too.
-	left := []string{rollback.From}
+	v.noteAlarmsOnRelease(rollback, rollback.From, alarms)
 	if undoesFinished(rollback) {
-		left = append(left, ranLast(rollback))
-	}
-	for _, release := range left {
-		if slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Version == release }) {
-			troubled = true
-		}
-		if hasReplicaAlarm(old, release) {
-			damaged = true
-		}
+		v.noteAlarmsOnRelease(rollback, ranLast(rollback), alarms)
 	}
 
 	// Carry over a ban on automatic rollbacks of the upgrade that is being undone.
@@ -72,10 +66,21 @@ func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 		rollback.NoRollback = old.NoRollback
 		rollback.NoRollbackOf = old.NoRollbackOf
 	}
-	if troubled {
+}
+
+// isFailedUpgradeTo reports whether r is an upgrade to release that has failed. A cancellation is no failure.
+func isFailedUpgradeTo(r *tracking.Run, release string) bool {
+	failed := r.Reason != "" && r.Reason != reasons.Cancelled
+	return failed && r.Kind != tracking.KindRollback && r.Archive.Version == release
+}
+
+// noteAlarmsOnRelease marks rollback as Troubled if one of alarms is about release, and as Damaged if the recorded run
+// has an alarm about the replicas of release.
+func (v *View) noteAlarmsOnRelease(rollback *tracking.Run, release string, alarms []api.Alarm) {
+	if slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Version == release }) {
 		rollback.Troubled = rollback.ID
 	}
-	if damaged {
+	if hasReplicaAlarm(&v.Run, release) {
 		rollback.Damaged = rollback.ID
 	}
 }

@@ -98,8 +98,8 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 	id := string(m.ID)
 	status := v.memberCondition(m)
 
-	// Take the wait that concerns this member, or else the run's. If this unhealthy member is a cause of that wait,
-	// the wait's start serves as the time since which it has been unhealthy (Ill).
+	// If this unhealthy member is a cause of a wait, the wait's start serves as the time since which it has been
+	// unhealthy (Ill).
 	wait := v.waitOf(id)
 	if wait == nil {
 		wait = v.Run.Waiting
@@ -128,15 +128,20 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 		v.showMemberWithoutTurn(&status, m)
 	}
 
-	// A busy application replaces any other reason. The wait from above is shown only if there is no reason yet.
+	v.showMemberWait(&status, id)
+	return status
+}
+
+// showMemberWait adds to the status of member id what it waits for. A busy application replaces any other reason, while
+// a recorded wait is shown only if there is no reason yet.
+func (v *View) showMemberWait(status *api.StatusMember, id string) {
 	if busy := v.busyWait(id); busy != nil {
-		setMemberReason(&status, busy.Reason, v.Reports[id].Busy.Reason)
+		setMemberReason(status, busy.Reason, v.Reports[id].Busy.Reason)
 		status.Until = someTime(busy.Until)
 	}
-	if wait != nil && wait.Member == id && status.Reason == nil {
-		setMemberReason(&status, wait.Reason, wait.Message)
+	if wait := v.waitOf(id); wait != nil && wait.Member == id && status.Reason == nil {
+		setMemberReason(status, wait.Reason, wait.Message)
 	}
-	return status
 }
 
 // memberCondition returns the status of m with its version and health, and with the state "pending".

@@ -56,34 +56,17 @@ func (v *View) loggedTurn(id string) *api.StatusTurn {
 		if line.Member != id {
 			continue
 		}
-		if line.Type == "member.granted" {
-			times = &api.StatusTurn{Began: line.At, Ended: line.At}
-			continue
-		}
-		if times == nil {
-			continue
-		}
-
-		// Ended follows the last line that shows progress.
 		switch line.Type {
-		case "member.restarting":
-			times.Left = line.At
-			times.Ended = line.At
-		case "member.rejoining":
-			if times.Back.IsZero() { // only the first return counts
-				times.Back = line.At
-				if times.Left.IsZero() {
-					// A standalone server logs no member.restarting, so its last earlier progress stands in.
-					times.Left = times.Ended
-				}
-			}
-			times.Ended = line.At
+		case "member.granted":
+			times = &api.StatusTurn{Began: line.At, Ended: line.At}
 		case "member.discarded", LineBusy:
 			times = nil // the member has released its turn
 		case "member.data", "member.note", LineWarning, LineCut:
 			// These lines are only remarks.
 		default:
-			times.Ended = line.At
+			if times != nil {
+				noteLoggedProgress(times, line)
+			}
 		}
 	}
 
@@ -92,6 +75,21 @@ func (v *View) loggedTurn(id string) *api.StatusTurn {
 		times.Ended = v.Run.Ended
 	}
 	return times
+}
+
+// noteLoggedProgress updates the times of a turn from the next line of the transcript that shows its progress.
+func noteLoggedProgress(times *api.StatusTurn, line tracking.Line) {
+	switch {
+	case line.Type == "member.restarting":
+		times.Left = line.At
+	case line.Type == "member.rejoining" && times.Back.IsZero(): // only the first return counts
+		times.Back = line.At
+		if times.Left.IsZero() {
+			// A standalone server logs no member.restarting, so its last earlier progress stands in.
+			times.Left = times.Ended
+		}
+	}
+	times.Ended = line.At
 }
 
 // TimeLeft estimates the remaining duration of the run, excluding pauses and waits. It returns 0 if the run is not in
@@ -115,15 +113,27 @@ func (v *View) TimeLeft(waves *api.Waves) time.Duration {
 
 	// The active turns were counted in full, so subtract the time that they have spent. Then add the overrun: the time
 	// by which their canary analysis outlasts the rest of a turn.
-	var spent, analysisLeft time.Duration
+	spent := min(perTurn, v.longestUnfinishedTurn())
+	overrun := max(0, v.longestAnalysisLeft()-(perTurn-spent))
+	return max(0, left-spent) + overrun
+}
+
+// longestUnfinishedTurn returns the age of the oldest turn that is neither accepted nor failed, or 0 if there is none.
+func (v *View) longestUnfinishedTurn() (age time.Duration) {
 	for _, turn := range v.Run.Turns {
 		if turn.State != tracking.Accepted && turn.State != tracking.TurnFailed {
-			spent = max(spent, min(perTurn, v.Now.Sub(turn.Began)))
-		}
-		if turn.State == tracking.Rejoining && v.hasRejoinReport(turn) {
-			analysisLeft = max(analysisLeft, v.Reports[turn.Member].Rejoin.AnalyzedUntil.Sub(v.Now))
+			age = max(age, v.Now.Sub(turn.Began))
 		}
 	}
-	overrun := max(0, analysisLeft-(perTurn-spent))
-	return max(0, left-spent) + overrun
+	return age
+}
+
+// longestAnalysisLeft returns the time until canary analysis has ended on all rejoining members.
+func (v *View) longestAnalysisLeft() (left time.Duration) {
+	for _, turn := range v.Run.Turns {
+		if turn.State == tracking.Rejoining && v.hasRejoinReport(turn) {
+			left = max(left, v.Reports[turn.Member].Rejoin.AnalyzedUntil.Sub(v.Now))
+		}
+	}
+	return left
 }

@@ -83,19 +83,26 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 	}
 	run.Turns = permitted
 
-	// Pause the run. An existing pause keeps its author, unless an alarm has caused it. Such a pause is replaced, so
-	// that it outlasts the alarm, and Held is cleared, so that a later resume does not count as overruling the alarm.
-	if v.pausedForAlarm() {
-		run.Analysis.Held = false
+	v.pauseForObjection(&run, why)
+	return &run
+}
+
+// pauseForObjection pauses the draft run on behalf of the update policy, and records why as an objection.
+func (v *View) pauseForObjection(run *tracking.Run, why tracking.Waiting) {
+	pausedForAlarm := v.pausedForAlarm()
+	if pausedForAlarm {
+		run.Analysis.Held = false // a later resume must not count as overruling the alarm
 	}
-	if run.Wish != tracking.Pause || v.pausedForAlarm() {
+
+	// The policy becomes the author of a new pause. It also takes over an alarm's pause, which must outlast the alarm.
+	if run.Wish != tracking.Pause || pausedForAlarm {
 		run.Wish = tracking.Pause
 		run.PausedBy = ByPolicy
 		run.PausedAt = v.Now
 	}
+
 	run.Objections = append(slices.Clone(run.Objections), run.ID+" "+why.Reason)
 	run.Add(v.Now, "", "run.paused", "paused"+By(ByPolicy)+": "+why.Message)
-	return &run
 }
 
 // beforeRestart reports whether the member of t has no permission to restart yet.

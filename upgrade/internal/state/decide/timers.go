@@ -152,11 +152,17 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 		delete(t.waits, "")
 	}
 
-	// Time the outstanding checks of the current members.
+	t.observeOutstandingChecks(now, v)
+}
+
+// observeOutstandingChecks times the coordinator's wait for the checks of each current member, in t.waits.
+func (t *Timers) observeOutstandingChecks(now time.Time, v *View) {
+	// Forget the members that have left. The key "" is the run's own wait.
 	maps.DeleteFunc(t.waits, func(id string, _ stopwatch) bool {
 		_, isMember := v.MemberOf(id)
 		return !isMember && id != ""
 	})
+
 	if v.FetchesByWave() {
 		t.observeFetches(now, v)
 		return

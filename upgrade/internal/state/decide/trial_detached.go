@@ -161,20 +161,8 @@ func (v *View) stillOnTrial() string {
 	}
 
 	for _, turn := range v.Run.Turns {
-		_, isMember := v.MemberOf(turn.Member)
-		leftFleet := v.Fleet && !isMember
-		if turn.State == tracking.TurnFailed || leftFleet {
-			continue
-		}
-
-		rejoining := turn.State == tracking.Rejoining
-		removedOnTrial := rejoining && !isMember
-		newProcessUnreported := rejoining && v.Reports[turn.Member].Boot != turn.NewBoot
-		switch {
-		case v.OnTrial(turn.Member) || removedOnTrial:
-			mention(turn.Member, "is still")
-		case turn.State == tracking.Restarting || newProcessUnreported: // it has not returned from its restart
-			mention(turn.Member, "may be")
+		if verb := v.trialVerbOfTurn(turn); verb != "" {
+			mention(turn.Member, verb)
 		}
 	}
 
@@ -182,6 +170,29 @@ func (v *View) stillOnTrial() string {
 		text += fmt.Sprintf(". The same may apply to %d more", count-maxTrialsNamed)
 	}
 	return text
+}
+
+// trialVerbOfTurn returns how the run's final message states that the member of turn is on trial: "is still" or
+// "may be". It returns "" if the message does not mention the member.
+func (v *View) trialVerbOfTurn(turn tracking.Turn) string {
+	_, isMember := v.MemberOf(turn.Member)
+	leftFleet := v.Fleet && !isMember
+	if turn.State == tracking.TurnFailed || leftFleet {
+		return ""
+	}
+
+	rejoining := turn.State == tracking.Rejoining
+	switch {
+	case v.OnTrial(turn.Member):
+		return "is still"
+	case rejoining && !isMember: // it was removed during its trial
+		return "is still"
+	case turn.State == tracking.Restarting: // it has not returned from its restart
+		return "may be"
+	case rejoining && v.Reports[turn.Member].Boot != turn.NewBoot: // its new process has not reported yet
+		return "may be"
+	}
+	return ""
 }
 
 // maxTrialsNamed is the number of members on trial that a run's final message names.

@@ -21,43 +21,53 @@ func (v *View) waitOf(member string) *tracking.Waiting {
 // recordWait returns the step that records wait as the reason why the run is waiting. If it is already recorded, the
 // step only waits.
 func (v *View) recordWait(wait *tracking.Waiting) Step {
-	run := v.Draft()
-	turn := run.Turn(wait.Member)
-
-	// With several active turns, each stores its own reason. In Run.Waiting they would overwrite each other forever,
-	// and a member could miss that its restart was refused.
-	storeInTurn := turn != nil && len(run.Turns) > 1
-
-	// Find the reason that is on record. A turn that is now the only one may still hold the reason that it stored
-	// while there were several.
-	recorded := v.Run.Waiting
-	mayBeInTurn := turn != nil && recorded == nil
-	if storeInTurn || mayBeInTurn {
-		recorded = v.waitOf(wait.Member)
-	}
+	recorded := v.waitReplacedBy(wait)
 	if repeatsWait(recorded, wait) {
 		return Step{Wait: v.nextTurnDeadline()}
 	}
 
-	// The reason is new or has changed. Give it a start time and a deadline.
+	// The reason is new or has changed, so it needs a start time.
 	wait.Since = v.Now
 	if continuesWait(recorded, wait) {
 		wait.Since = recorded.Since
 	}
-	if turn != nil && wait.Until.IsZero() {
+
+	run := v.Draft()
+	turn := run.Turn(wait.Member)
+	if turn == nil {
+		run.Waiting = wait
+		return writeRun(run)
+	}
+
+	// By default, a wait in a turn lasts until that turn times out.
+	if wait.Until.IsZero() {
 		wait.Until = v.Now.Add(turn.Budget - v.Local.Spent[wait.Member])
 		wait.Owner = "the run's timeout for " + wait.Member
 	}
 
-	if storeInTurn {
+	// With several active turns, each stores its own reason. In Run.Waiting they would overwrite each other forever,
+	// and a member could miss that its restart was refused.
+	if len(run.Turns) > 1 {
 		turn.Waiting = wait
-		return writeRun(run)
+	} else {
+		turn.Waiting = nil
+		run.Waiting = wait
 	}
-	if turn != nil {
-		turn.Waiting = nil // the reason moves to the run
-	}
-	run.Waiting = wait
 	return writeRun(run)
+}
+
+// waitReplacedBy returns the recorded wait reason that wait would replace, or nil if there is none.
+func (v *View) waitReplacedBy(wait *tracking.Waiting) *tracking.Waiting {
+	if v.Run.Turn(wait.Member) == nil {
+		return v.Run.Waiting
+	}
+
+	// Each of several turns has its own reason. A turn that is now the only one may still hold it, until the run has
+	// a reason again.
+	if len(v.Run.Turns) > 1 || v.Run.Waiting == nil {
+		return v.waitOf(wait.Member)
+	}
+	return v.Run.Waiting
 }
 
 // repeatsWait reports whether wait adds nothing to recorded, which may be nil.

@@ -129,51 +129,67 @@ func (v *View) RunsWithoutWaves() string {
 	return ""
 }
 
+// grantBatch holds the limits and the counts that apply to all turns that one write grants.
+type grantBatch struct {
+	maxTurns      int    // the limit on active turns
+	whySerial     string // why turns must be taken one at a time, or ""
+	extendsCanary bool   // the first member granted is a further canary of the first wave
+
+	// The numbers of members, for the wave sizes and the transcript.
+	remaining, done, all int
+}
+
 // grantAmong grants turns to as many members of due as the wave and the admission gate allow, in one write. due is in
 // turn order. later is the number of members that follow those in due, done the number that are finished, and all the
 // total.
-func (v View) grantAmong(due []string, later, done, all int) Step {
+func (v *View) grantAmong(due []string, later, done, all int) Step {
 	if step := v.holdForAlarm(); step.Do != ActNothing {
 		return step
 	}
 
 	// Limit the concurrent turns, so that none goes beyond a requested pause, and older binaries take turns singly.
-	maxTurns := rollout.MaxInFlight
+	batch := grantBatch{maxTurns: rollout.MaxInFlight, done: done, all: all}
 	if pauseAfter := v.Run.Rules.PauseAfter; pauseAfter > 0 {
-		maxTurns = pauseAfter - v.countUpgraded(v.Participants())
-		if maxTurns <= 0 {
+		batch.maxTurns = pauseAfter - v.countUpgraded(v.Participants())
+		if batch.maxTurns <= 0 {
 			return v.pauseAfter(pauseAfter)
 		}
 	}
-	whySerial := ""
 	if v.InWaves() {
-		whySerial = v.serialReason()
+		batch.whySerial = v.serialReason()
 	}
-	if whySerial != "" {
-		maxTurns = 1
+	if batch.whySerial != "" {
+		batch.maxTurns = 1
 	}
 
 	// Put the members that are not busy in their final order. If no canary has been judged on client traffic yet,
-	// nextCanary may move a member with traffic to the front, as a further canary of the first wave.
+	// nextCanary may move a member with traffic to the front.
 	free, busyWait := v.withoutBusy(due)
-	ordered := v.byFitness(v.byZone(v.deferredLast(free)))
-	candidates, extendsCanary := v.nextCanary(ordered)
+	candidates, extendsCanary := v.nextCanary(v.byFitness(v.byZone(v.deferredLast(free))))
+	batch.extendsCanary = extendsCanary
 	busyCount := len(due) - len(free)
-	remaining := len(candidates) + busyCount + later // for the transcript's line about a new wave
+	batch.remaining = len(candidates) + busyCount + later
 
-	// Each grant replaces v.Run, so that the gate for the next candidate sees it.
-	var refusal *tracking.Waiting // the first one
-	var upcoming []string         // the candidates after the last grant
-	granted := false
+	step, refusal := v.grantToAdmitted(candidates, batch)
+	switch {
+	case step.Do != ActNothing:
+		return step
+	case refusal != nil:
+		return v.waitForAdmission(refusal)
+	case busyWait != nil && len(v.Run.Turns) == 0:
+		return v.recordWait(busyWait)
+	}
+	return Step{}
+}
+
+// grantToAdmitted returns the step that grants turns to the candidates that pass the admission gate, for as long as
+// there is room. If it grants none, it returns the zero Step, and the gate's first refusal if there was one.
+func (v View) grantToAdmitted(candidates []string, batch grantBatch) (step Step, refusal *tracking.Waiting) {
+	lastGranted := -1 // an index of candidates
 	linesBefore := v.Run.Lines
 	for i, id := range candidates {
-		// Stop when no further turn fits beside the active ones.
-		active := len(v.Run.Turns)
-		if active > 0 {
-			writeFull := v.Run.Lines-linesBefore >= maxLinesPerSwap
-			if active >= maxTurns || writeFull || !v.mayJoinActiveTurns(id) {
-				break
-			}
+		if !v.hasRoomForTurn(id, batch.maxTurns, v.Run.Lines-linesBefore) {
+			break
 		}
 
 		// After a refusal, only a fleet member that is already down may still pass.
@@ -187,37 +203,47 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 			continue
 		}
 
-		// The candidate has passed the gate. Place it in a wave, and grant its turn.
+		// The grant replaces the run in this copy of the view, so that the gate for the next candidate sees it.
 		run := v.Draft()
-		firstGrant := !granted
-		if firstGrant {
-			v.noteSharedVersion(&run)
-		}
-		if firstGrant && extendsCanary {
-			run.Wave.Size++
-			run.Add(v.Now, "", "wave.extended",
-				"wave 1 goes on, since no member with client traffic has been judged yet")
+		if lastGranted < 0 {
+			v.beginGrantBatch(&run, id, batch)
 		} else {
-			v.beginWave(&run, id, remaining, all, whySerial) // does nothing while the current wave lasts
+			v.beginWave(&run, id, batch) // does nothing while the current wave lasts
 		}
-		wentEarlier := done + active + len(v.wave().Failed)
-		v.grantTo(&run, id, wentEarlier, all)
-
+		wentEarlier := batch.done + len(v.Run.Turns) + len(v.wave().Failed)
+		v.grantTo(&run, id, wentEarlier, batch.all)
 		v.Run = run
-		granted = true
-		upcoming = candidates[i+1:]
+		lastGranted = i
 	}
 
-	switch {
-	case granted:
-		v.announce(&v.Run, upcoming)
-		return writeRun(v.Run)
-	case refusal != nil:
-		return v.waitForAdmission(refusal)
-	case busyWait != nil && len(v.Run.Turns) == 0:
-		return v.recordWait(busyWait)
+	if lastGranted < 0 {
+		return Step{}, refusal
 	}
-	return Step{}
+	v.announce(&v.Run, candidates[lastGranted+1:])
+	return writeRun(v.Run), nil
+}
+
+// hasRoomForTurn reports whether a turn of member id fits beside the active ones, in a write that has added newLines to
+// the transcript so far. A single turn always fits.
+func (v *View) hasRoomForTurn(id string, maxTurns, newLines int) bool {
+	active := len(v.Run.Turns)
+	if active == 0 {
+		return true
+	}
+	return active < maxTurns && newLines < maxLinesPerSwap && v.mayJoinActiveTurns(id)
+}
+
+// beginGrantBatch prepares run for the first grant of batch, which goes to the member first. It updates the version
+// history, and extends or begins a wave if necessary.
+func (v *View) beginGrantBatch(run *tracking.Run, first string, batch grantBatch) {
+	v.noteSharedVersion(run)
+
+	if batch.extendsCanary {
+		run.Wave.Size++
+		run.Add(v.Now, "", "wave.extended", "wave 1 goes on, since no member with client traffic has been judged yet")
+		return
+	}
+	v.beginWave(run, first, batch)
 }
 
 // mayJoinActiveTurns reports whether the current wave lets member id have its turn beside the active ones.
@@ -240,9 +266,8 @@ func (v *View) noteSharedVersion(run *tracking.Run) {
 	run.Ran = v.historyWith(v.sharedVersion(v.participantIDs()))
 }
 
-// beginWave starts the next wave in run if the previous wave has ended. first is the member about to get a turn, due
-// the number of remaining members, and all the total. whySerial is why turns must be taken one at a time, or "".
-func (v *View) beginWave(run *tracking.Run, first string, due, all int, whySerial string) {
+// beginWave starts the next wave in run if the previous wave has ended. first is the member about to get a turn.
+func (v *View) beginWave(run *tracking.Run, first string, batch grantBatch) {
 	if v.rollout() == (tracking.Rollout{}) || len(run.Turns) > 0 {
 		return
 	}
@@ -257,7 +282,7 @@ func (v *View) beginWave(run *tracking.Run, first string, due, all int, whySeria
 
 	wave.Number++
 	wave.Ended = 0
-	wave.Size = rollout.Size(v.rollout(), wave.Number, all)
+	wave.Size = rollout.Size(v.rollout(), wave.Number, batch.all)
 	if isLeader {
 		wave.Size = 1
 	}
@@ -267,12 +292,12 @@ func (v *View) beginWave(run *tracking.Run, first string, due, all int, whySeria
 	if !v.InWaves() {
 		return
 	}
-	members := humanize.Count(min(wave.Size, due), "member", "members")
+	members := humanize.Count(min(wave.Size, batch.remaining), "member", "members")
 	switch {
 	case isLeader && !v.Standalone():
 		members = "the leader"
-	case whySerial != "":
-		members += "; one at a time, since " + whySerial
+	case batch.whySerial != "":
+		members += "; one at a time, since " + batch.whySerial
 	case wave.Number == 1:
 		members += ", the canary"
 	}

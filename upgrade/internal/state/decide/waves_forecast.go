@@ -197,13 +197,7 @@ func (v *View) maxConcurrent(rules tracking.Rules) (turns int, why string) {
 	downWithoutTurn := func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }
 	down := len(memberIDsWhere(v.Members, downWithoutTurn))
 
-	// Outside fleets, the voters carry the minimum.
-	minAvailable := v.MinAvailable
-	firstVoter := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter })
-	if !v.Fleet && firstVoter >= 0 {
-		minAvailable = v.Members[firstVoter].MinAvailable
-	}
-
+	minAvailable := v.configuredMinAvailable()
 	byMinAvailable := math.MaxInt
 	if v.quorumless() && !rules.AllowOutage {
 		voters, _ := v.Voters()
@@ -224,6 +218,15 @@ func (v *View) maxConcurrent(rules tracking.Rules) (turns int, why string) {
 		why = "a run cannot upgrade more members at once"
 	}
 	return max(1, tightest), why
+}
+
+// configuredMinAvailable returns how many servers must stay available. Outside fleets, the voters carry that setting.
+func (v *View) configuredMinAvailable() int {
+	firstVoter := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter })
+	if v.Fleet || firstVoter < 0 {
+		return v.MinAvailable
+	}
+	return v.Members[firstVoter].MinAvailable
 }
 
 // turnTime estimates the duration of a turn: the mean of this run's turns, or else of the members' last turns, and at

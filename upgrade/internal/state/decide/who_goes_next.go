@@ -69,11 +69,8 @@ func (v *View) grant() Step {
 				continue
 			}
 
-			// Fail a rollback that would leave the member on the wrong version. A failed check takes precedence.
 			report := v.Reports[id]
-			check := report.Checked
-			checkFailed := check != nil && check.Text != ""
-			if mismatch := v.rollbackMismatch(id, report); mismatch != "" && !checkFailed {
+			if mismatch := v.mismatchUnlessCheckFailed(id, report); mismatch != "" {
 				return v.failNotReady(id, reasons.NoPrevious, mismatch, done)
 			}
 			if v.isFinished(report) {
@@ -82,10 +79,11 @@ func (v *View) grant() Step {
 			}
 
 			// No member is changed before all have passed their checks.
+			check := report.Checked
 			if check == nil || check.Run != v.Run.ID {
 				return v.waitForCheck(member)
 			}
-			if checkFailed {
+			if check.Text != "" {
 				return v.checkFailed(id, *check, done)
 			}
 
@@ -105,6 +103,15 @@ func (v *View) grant() Step {
 		return v.grantAmong(dueLeader, 0, done, len(participants))
 	}
 	return v.finish(done)
+}
+
+// mismatchUnlessCheckFailed returns a message if a rollback would leave member id on the wrong version, and otherwise
+// "". It also returns "" if report has a failed check, which takes precedence as the reason to fail the run.
+func (v *View) mismatchUnlessCheckFailed(id string, report tracking.Report) string {
+	if check := report.Checked; check != nil && check.Text != "" {
+		return ""
+	}
+	return v.rollbackMismatch(id, report)
 }
 
 // checkFailed handles the failed prerequisite check c of member id: it tolerates the failure if MaxFailures allows, and

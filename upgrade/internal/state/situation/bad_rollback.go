@@ -42,22 +42,20 @@ func (p *plan) whileRollbackHeld() {
 	to := p.Run.To
 	p.rollBackTo(from, "undo the rollback, and return to "+from)
 
-	// Resuming may cost data, so it is never the first command. If no step has a command yet (rollBackTo may have added
-	// nothing), cancel therefore goes before resume, and otherwise after it.
-	const stopHere = "stop here, to install a fixed release; changes no member"
-	cancelGoesLast := slices.ContainsFunc(p.steps, func(s Step) bool { return len(s.Command) > 0 })
-	if !cancelGoesLast {
-		p.add(stopHere, "cancel")
-	}
-
+	resume := "roll the others back too, if " + to + " is not at fault"
 	if replicasDiffer(&p.Status) {
-		p.add("roll the others back too, if the state of "+to+" is the right one", "resume")
-	} else {
-		p.add("roll the others back too, if "+to+" is not at fault", "resume")
+		resume = "roll the others back too, if the state of " + to + " is the right one"
 	}
+	const stopHere = "stop here, to install a fixed release; changes no member"
 
-	if cancelGoesLast {
+	// Resuming may cost data, so it is never the first command. rollBackTo may have added none.
+	hasCommand := slices.ContainsFunc(p.steps, func(s Step) bool { return len(s.Command) > 0 })
+	if hasCommand {
+		p.add(resume, "resume")
 		p.add(stopHere, "cancel")
+	} else {
+		p.add(stopHere, "cancel")
+		p.add(resume, "resume")
 	}
 }
 

@@ -137,34 +137,40 @@ func MayRestoreRejected(s *api.Status) bool {
 		return true
 	}
 
-	// Older servers do not report Forward, so the rest of this function derives it. First, the cases in which the
-	// target is certainly not a rejected release.
+	// Older servers do not report Forward, so derive it.
 	target := Target(s)
 	if target == "" || lostRollback(s) != "" {
 		return false
 	}
-	afterRollback := IsRollback(s.Run)
-	repeatsRollback := afterRollback && target == s.Run.To
-	undoesUpgrade := !afterRollback && Undoes(s) && target == s.Run.From
-	if repeatsRollback || undoesUpgrade {
-		return false
+
+	if IsRollback(s.Run) {
+		if target == s.Run.To {
+			return false // it repeats the last rollback
+		}
+		// An older target was rejected only if the last rollback has left it. Any other target may have been.
+		return target == s.Run.From || compareWithRunning(s, target) >= 0
 	}
 
-	// Then compare the target with the running versions.
-	targetIsNewer := false
+	if Undoes(s) && target == s.Run.From {
+		return false // it undoes the last upgrade
+	}
+	return compareWithRunning(s, target) > 0
+}
+
+// compareWithRunning returns -1 if target is older than any of the running versions. Otherwise it returns 1 if target
+// is newer than any of them, and else 0. It ignores versions that cannot be ordered.
+func compareWithRunning(s *api.Status, target string) int {
+	result := 0
 	for running := range s.Versions {
 		order, ordered := version.Compare(target, running)
 		if ordered && order < 0 {
-			// The target is older, so it was rejected only if the last run was a rollback away from it.
-			return afterRollback && target == s.Run.From
+			return -1
 		}
 		if ordered && order > 0 {
-			targetIsNewer = true
+			result = 1
 		}
 	}
-
-	// A newer target may have been rejected. Without an order, the only sign is that the last run was a rollback.
-	return targetIsNewer || afterRollback
+	return result
 }
 
 // resumesRollback reports whether a finished rollback has left a member on another version that repeating it would roll

@@ -185,15 +185,7 @@ func leftBehind(s *api.Status) bool {
 
 	behind := 0
 	for _, member := range s.Members {
-		if !OffTarget(s, &member) {
-			continue
-		}
-		if slices.Contains(s.Run.Forgotten, member.ID) || slices.Contains(tolerated, member.ID) {
-			continue
-		}
-		// In a fleet, only the members that serve count.
-		serves := member.Healthy && !tooOld(s, member.Version)
-		if s.Fleet == nil || serves {
+		if isLeftBehind(s, &member) && !slices.Contains(tolerated, member.ID) {
 			behind++
 		}
 	}
@@ -206,6 +198,18 @@ func leftBehind(s *api.Status) bool {
 	}
 	// In a fleet, --max-failures also covers the members that got no turn.
 	return behind+len(tolerated) > Rollout(s).MaxFailures
+}
+
+// isLeftBehind reports whether member is off the target although the operator has not excluded it. In a fleet, only a
+// member that serves counts.
+func isLeftBehind(s *api.Status, member *api.StatusMember) bool {
+	if !OffTarget(s, member) || slices.Contains(s.Run.Forgotten, member.ID) {
+		return false
+	}
+	if s.Fleet != nil {
+		return member.Healthy && !tooOld(s, member.Version)
+	}
+	return true
 }
 
 // ids returns the IDs of the members that match.

@@ -292,19 +292,23 @@ func Result(s *api.Status) State {
 		return StateCancelled
 	}
 
-	if Finished(s) {
-		// A rollback is no success if it has left members on another version.
-		incomplete := IsRollback(s.Run) && leftBehind(s)
-		if !incomplete {
-			return StateOK
-		}
-		// In a fleet, leftBehind counts only the members that serve, so a member that is down is not the cause.
-		if s.Fleet != nil {
-			return StateFailed
-		}
+	if !Finished(s) {
+		return stateOfFailure(s)
 	}
 
-	// The run has failed, or is an incomplete rollback outside a fleet.
+	// A finished run is a success, unless it is a rollback that has left members on another version.
+	incomplete := IsRollback(s.Run) && leftBehind(s)
+	switch {
+	case !incomplete:
+		return StateOK
+	case s.Fleet != nil: // leftBehind counts only the members that serve, so one that is down is not the cause
+		return StateFailed
+	}
+	return stateOfFailure(s)
+}
+
+// stateOfFailure returns the state after a run that has not succeeded. A member that is down takes precedence.
+func stateOfFailure(s *api.Status) State {
 	if len(Down(s)) > 0 {
 		return StateMemberDown
 	}

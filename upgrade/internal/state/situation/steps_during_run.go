@@ -10,17 +10,38 @@ import (
 // whileWorking adds the steps for a run that is in progress, being staged or being cancelled.
 func (p *plan) whileWorking() {
 	status := &p.Status
-	paused := p.Paused != nil
-	cancelling := Cancelling(status)
 
 	// First the manual steps. The advice to bring members back is generic, so it is given only if there is no other.
 	membersDown := p.Fleet == nil && p.anyMemberWith(Unresponsive)
-	if paused && membersDown && len(p.steps) == 0 {
+	if p.Paused != nil && membersDown && len(p.steps) == 0 {
 		p.add(bringBack)
 	}
 
-	// A late member has not become healthy in time after its restart. Some can still roll back on their own machines.
-	late := p.membersWith(Overdue, Unready)
+	// A late member has not become healthy in time after its restart.
+	if late := p.membersWith(Overdue, Unready); len(late) > 0 {
+		p.whileMembersLate(late)
+		return
+	}
+
+	switch {
+	case Cancelling(status):
+		p.continueOrWatchRun()
+	case Held(status):
+		p.whileHeld()
+	default:
+		p.continueOrWatchRun()
+		if Working(status) { // rather than being staged
+			p.replaceOrStopRun()
+		}
+	}
+}
+
+// whileMembersLate adds the steps for a run in which the members late have not become healthy in time after their
+// restarts. It omits the commands of replaceOrStopRun, which would have to wait for those members.
+func (p *plan) whileMembersLate(late []string) {
+	status := &p.Status
+
+	// Some members can still roll back on their own machines.
 	reversible := ids(status, func(m api.StatusMember) bool {
 		return slices.Contains(late, m.ID) && Reversible(status, m)
 	})
@@ -30,33 +51,27 @@ func (p *plan) whileWorking() {
 	}
 	p.addLocal(reversible, "roll back immediately")
 
-	if Held(status) && len(late) == 0 && !cancelling {
-		p.whileHeld()
-		return
-	}
-
-	// Then the commands that let the run continue.
-	if paused {
-		if !upgradeWithdrawn(status) {
-			p.add("continue", "resume")
-		}
-	} else {
-		p.add("watch the progress", "status", "--watch")
-		if waitsFor(status, reasons.MemberBusy) && !cancelling {
-			p.add("stop waiting; may cut work", "resume")
-		}
-	}
-
-	// Last, the commands that end the run.
-	if cancelling {
-		return
-	}
-	if someIrreversible && !p.anyMemberWith(Overdue) {
+	p.continueOrWatchRun()
+	if someIrreversible && !Cancelling(status) && !p.anyMemberWith(Overdue) {
 		p.add(cancelFirst, "cancel")
 	}
-	// The commands of replaceOrStopRun would have to wait for a late member.
-	if Working(status) && len(late) == 0 {
-		p.replaceOrStopRun()
+}
+
+// continueOrWatchRun adds the commands that let the run continue.
+func (p *plan) continueOrWatchRun() {
+	status := &p.Status
+	if p.Paused != nil {
+		// Resuming would spread a release that its maintainer has withdrawn.
+		if upgradeWithdrawn(status) {
+			return
+		}
+		p.add("continue", "resume")
+		return
+	}
+
+	p.add("watch the progress", "status", "--watch")
+	if waitsFor(status, reasons.MemberBusy) && !Cancelling(status) {
+		p.add("stop waiting; may cut work", "resume")
 	}
 }
 
