@@ -147,20 +147,25 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 // name, the new file replaces it. Otherwise the new file is inserted behind the entry whose name is in after.
 func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
 	out := &zipCopier{buf: bufio.NewWriterSize(dst, writeBuffer)}
-	if slices.ContainsFunc(z.entries, func(e zipEntry) bool { return e.name == add.name }) {
-		after = add.name // the new file takes the place of the old one
+	writeNew := func() error {
+		central, local := zipRecords(entryContent{z.in.top + add.name, add.b})
+		return out.writeEntry(central, bytes.NewReader(local))
 	}
+	inserts := !slices.ContainsFunc(z.entries, func(e zipEntry) bool { return e.name == add.name })
 
 	for _, e := range z.entries {
-		if e.name != add.name {
-			local := io.NewSectionReader(src, e.local, e.end-e.local)
-			if err := out.writeEntry(e.central, local); err != nil {
+		if e.name == add.name { // the new file replaces e
+			if err := writeNew(); err != nil {
 				return err
 			}
+			continue
 		}
-		if e.name == after {
-			central, local := zipRecords(entryContent{z.in.top + add.name, add.b})
-			if err := out.writeEntry(central, bytes.NewReader(local)); err != nil {
+
+		if err := out.writeEntry(e.central, io.NewSectionReader(src, e.local, e.end-e.local)); err != nil {
+			return err
+		}
+		if inserts && e.name == after {
+			if err := writeNew(); err != nil {
 				return err
 			}
 		}
@@ -241,36 +246,25 @@ func zipRecords(c entryContent) (central, local []byte) {
 // If an entry has the same name, the new file replaces it. Otherwise the new file is inserted behind the entry whose
 // name is in after.
 func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
-	// Only an archive that was not compressed is larger than its content. Keep it uncompressed.
-	var contentSize int64
-	for _, e := range t.entries {
-		contentSize += e.size
-	}
-	stored := t.size > contentSize
-	w, err := newTarWriter(dst, stored)
+	w, err := newTarWriter(dst, t.isStored())
 	if err != nil {
 		return err
 	}
-
-	write := func(e entry, content io.Reader) error {
-		if err := w.header(e.name, e.size, e.exec); err != nil {
-			return err
-		}
-		_, err := io.CopyBuffer(onlyWriter{w.tar}, content, make([]byte, copyBuffer))
-		return err
+	writeNew := func() error {
+		return w.copyEntry(entry{name: add.name, size: int64(len(add.b))}, onlyReader{bytes.NewReader(add.b)})
 	}
-	if slices.ContainsFunc(t.entries, func(e entry) bool { return e.name == add.name }) {
-		after = add.name // the new file takes the place of the old one
-	}
+	inserts := !slices.ContainsFunc(t.entries, func(e entry) bool { return e.name == add.name })
 
 	err = t.each(src, func(e entry, content io.Reader) error {
-		if e.name != add.name {
-			if err := write(e, content); err != nil {
-				return err
-			}
+		if e.name == add.name { // the new file replaces e
+			return writeNew()
 		}
-		if e.name == after {
-			return write(entry{name: add.name, size: int64(len(add.b))}, onlyReader{bytes.NewReader(add.b)})
+
+		if err := w.copyEntry(e, content); err != nil {
+			return err
+		}
+		if inserts && e.name == after {
+			return writeNew()
 		}
 		return nil
 	})
@@ -278,4 +272,22 @@ func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent
 		return err
 	}
 	return w.close()
+}
+
+// isStored reports whether the archive was written without compression. Only then is it larger than its content.
+func (t *tarContainer) isStored() bool {
+	var contentSize int64
+	for _, e := range t.entries {
+		contentSize += e.size
+	}
+	return t.size > contentSize
+}
+
+// copyEntry writes the file e, with its header and the given content.
+func (w *tarWriter) copyEntry(e entry, content io.Reader) error {
+	if err := w.header(e.name, e.size, e.exec); err != nil {
+		return err
+	}
+	_, err := io.CopyBuffer(onlyWriter{w.tar}, content, make([]byte, copyBuffer))
+	return err
 }

@@ -268,47 +268,20 @@ const (
 // copyHashing copies r to w and returns the content's SHA-256. It hashes one buffer while it reads and writes the next,
 // because hashing takes about as long as the I/O.
 func copyHashing(ctx context.Context, w io.Writer, r io.Reader) ([]byte, error) {
-	type chunk struct {
-		data   []byte
-		hashed chan struct{} // has a value when the hash is done with data
-	}
-
-	// One goroutine hashes the chunks in the order in which they were read.
-	hash := sha256.New()
-	toHash := make(chan chunk, copyBuffers)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for c := range toHash {
-			hash.Write(c.data)
-			c.hashed <- struct{}{}
-		}
-	}()
-	finishHashing := sync.OnceFunc(func() {
-		close(toHash)
-		<-done
-	})
+	toHash, finishHashing := hashInBackground()
 	defer finishHashing()
 
-	var ring [copyBuffers]chunk
+	var ring [copyBuffers]hashChunk
 	for i := 0; ; i = (i + 1) % copyBuffers {
-		// Allocate each buffer on its first use. Before reusing it, wait until it has been hashed.
-		current := &ring[i]
-		if current.hashed == nil {
-			current.data = make([]byte, copyBuffer)
-			current.hashed = make(chan struct{}, 1)
-		} else {
-			<-current.hashed
-		}
-
-		n, readErr := fill(ctx, r, current.data[:copyBuffer])
+		chunk := &ring[i]
+		n, readErr := fill(ctx, r, chunk.awaitBuffer())
 		if readErr != nil && readErr != io.EOF {
 			return nil, readErr
 		}
-		current.data = current.data[:n]
-		toHash <- *current
+		chunk.data = chunk.data[:n]
+		toHash <- *chunk
 
-		written, err := w.Write(current.data)
+		written, err := w.Write(chunk.data)
 		if err != nil {
 			return nil, err
 		}
@@ -316,12 +289,47 @@ func copyHashing(ctx context.Context, w io.Writer, r io.Reader) ([]byte, error) 
 			return nil, io.ErrShortWrite
 		}
 		if readErr == io.EOF {
-			break
+			return finishHashing(), nil
 		}
 	}
+}
 
-	finishHashing()
-	return hash.Sum(nil), nil
+// A hashChunk is a reusable buffer whose content is hashed in the background.
+type hashChunk struct {
+	data   []byte
+	hashed chan struct{} // has a value when the hash is done with data
+}
+
+// awaitBuffer returns the whole buffer of c, once its previous content has been hashed. The first call allocates it.
+func (c *hashChunk) awaitBuffer() []byte {
+	if c.hashed == nil {
+		c.data = make([]byte, copyBuffer)
+		c.hashed = make(chan struct{}, 1)
+	} else {
+		<-c.hashed
+	}
+	return c.data[:copyBuffer]
+}
+
+// hashInBackground starts a goroutine that hashes the chunks sent to toHash, in order. finish ends the input, waits for
+// the goroutine, and returns the SHA-256. It may be called more than once.
+func hashInBackground() (toHash chan<- hashChunk, finish func() []byte) {
+	hash := sha256.New()
+	chunks := make(chan hashChunk, copyBuffers)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for c := range chunks {
+			hash.Write(c.data)
+			c.hashed <- struct{}{}
+		}
+	}()
+
+	return chunks, sync.OnceValue(func() []byte {
+		close(chunks)
+		<-done
+		return hash.Sum(nil)
+	})
 }
 
 // fill reads until p is full, r ends, or ctx is done.

@@ -156,68 +156,87 @@ type tarStream struct {
 
 // next returns the next file or directory, or io.EOF at the end marker.
 func (s *tarStream) next() (e entry, dir bool, err error) {
-	extended := false // whether an extension header precedes the current header
-	longName := ""    // the name that the extension header gave, if any
 	for {
-		header, err := s.header()
+		header, longName, err := s.entryHeader()
 		if err != nil {
 			return entry{}, false, err
 		}
-		if header == nil { // the end marker
+		if err := header.checkKind(); err != nil {
+			return entry{}, false, err
+		}
+
+		e, dir = s.entryOf(header, longName)
+		isRootDir := dir && (e.name == "" || e.name == ".")
+		if !isRootDir {
+			return e, dir, s.checkEntry(e, dir, header)
+		}
+
+		// The entry of the root directory is skipped, provided that it is empty.
+		if header.size != 0 {
+			return entry{}, false, refuse(SpecialFile, ".", "is a directory with content")
+		}
+	}
+}
+
+// entryHeader reads past any extension headers, and returns the header of the next entry, or io.EOF at the end marker.
+// longName is the name that an extension header has given to the entry, or "".
+func (s *tarStream) entryHeader() (h *tarHeader, longName string, err error) {
+	extended := false // whether an extension header precedes h
+	for {
+		h, err = s.header()
+		if err != nil {
+			return nil, "", err
+		}
+		if h == nil { // the end marker
 			if extended {
-				return entry{}, false, refuse(Malformed, "", "the tar archive ends after an extension header")
+				return nil, "", refuse(Malformed, "", "the tar archive ends after an extension header")
 			}
-			return entry{}, false, io.EOF
+			return nil, "", io.EOF
 		}
 
 		// Count every header against the limit on entries. The cases below take that back for extension headers.
 		if err := s.sum.addEntry(); err != nil {
-			return entry{}, false, err
+			return nil, "", err
 		}
 
-		switch header.kind {
+		switch h.kind {
 		case tarKindPax, tarKindLongName:
 			if extended {
-				return entry{}, false, refuse(Malformed, "", "two extension headers follow each other")
+				return nil, "", refuse(Malformed, "", "two extension headers follow each other")
 			}
-			longName, err = s.extension(header)
+			longName, err = s.extension(h)
 			if err != nil {
-				return entry{}, false, err
+				return nil, "", err
 			}
 			s.sum.entries-- // an extension header is part of the next entry
 			extended = true
 
 		case tarKindGlobalPax:
 			// `git archive` stores the commit in a global header. Such a header must not set a name.
-			name, err := s.extension(header)
+			name, err := s.extension(h)
 			if err != nil {
-				return entry{}, false, err
+				return nil, "", err
 			}
 			if extended || name != "" {
-				return entry{}, false, refuse(Malformed, "", "a global pax header names a file, or precedes a name")
+				return nil, "", refuse(Malformed, "", "a global pax header names a file, or precedes a name")
 			}
 			s.sum.entries-- // a global header is not an entry
 
-		case tarKindFile, tarKindOldFile, tarKindDir:
-			e, dir = s.entryOf(header, longName)
-			isRootDir := dir && (e.name == "" || e.name == ".")
-			if !isRootDir {
-				return e, dir, s.checkEntry(e, dir, header)
-			}
-
-			// Skip the entry of the root directory, together with its extension header.
-			if header.size != 0 {
-				return entry{}, false, refuse(SpecialFile, ".", "is a directory with content")
-			}
-			extended = false
-			longName = ""
-
-		case '1', '2', '3', '4', '6', '7', 'K':
-			return entry{}, false, refuse(SpecialFile, header.name, "is a link, device or pipe")
 		default:
-			return entry{}, false, refuse(Unsupported, header.name,
-				fmt.Sprintf("has the tar type %q", rune(header.kind)))
+			return h, longName, nil
 		}
+	}
+}
+
+// checkKind refuses the entry that h describes unless it is a regular file or a directory.
+func (h *tarHeader) checkKind() error {
+	switch h.kind {
+	case tarKindFile, tarKindOldFile, tarKindDir:
+		return nil
+	case '1', '2', '3', '4', '6', '7', 'K':
+		return refuse(SpecialFile, h.name, "is a link, device or pipe")
+	default:
+		return refuse(Unsupported, h.name, fmt.Sprintf("has the tar type %q", rune(h.kind)))
 	}
 }
 

@@ -48,64 +48,94 @@ func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 	if e.local+zipLocalLen > limit {
 		return refuse(Truncated, e.name, "its header lies outside the archive")
 	}
-	var header [zipLocalLen]byte
-	if err := readFull(r, header[:], e.local); err != nil {
+	header, err := readZipLocalHeader(r, e.local)
+	if err != nil {
 		return err
 	}
-	var (
-		le        = binary.LittleEndian
-		signature = le.Uint32(header[:])
-		version   = le.Uint16(header[4:]) & 0xff
-		flags     = le.Uint16(header[6:])
-		method    = le.Uint16(header[8:])
-		crc       = le.Uint32(header[14:])
-		packed    = int64(le.Uint32(header[18:]))
-		size      = int64(le.Uint32(header[22:]))
-		nameLen   = int64(le.Uint16(header[26:]))
-		extraLen  = int64(le.Uint16(header[28:]))
-	)
 
-	hasDescriptor := e.flags&zipFlagDescriptor != 0
-	e.data = e.local + zipLocalLen + nameLen + extraLen
+	e.data = e.local + zipLocalLen + header.nameLen + header.extraLen
 	e.end = e.data + e.packed
-	if hasDescriptor {
+	if e.hasDescriptor() {
 		e.end += zipDescLen
 	}
 
 	switch {
-	case signature != zipLocalSig:
+	case header.signature != zipLocalSig:
 		return refuse(Malformed, e.name, "its header is not where the directory says")
 	case e.end > limit:
 		return refuse(Overlap, e.name, "reaches into the directory of the archive")
-	case version > zipMaxVersion:
+	case header.version > zipMaxVersion:
 		return refuse(Unsupported, e.name, "uses zip64 or another unsupported feature")
-	case flags != e.flags || method != e.method:
+	case header.flags != e.flags || header.method != e.method:
 		return refuse(Malformed, e.name, "its header and the directory give different flags or methods")
 	}
 
-	nameAndExtra := make([]byte, nameLen+extraLen)
-	if err := readFull(r, nameAndExtra, e.local+zipLocalLen); err != nil {
+	if err := e.checkLocalNameAndExtra(r, header); err != nil {
 		return err
 	}
-	if name := string(nameAndExtra[:nameLen]); name != e.raw {
-		return refuse(Malformed, e.name, "its header gives it the name "+quoteName(name))
-	}
-	if err := checkZipExtra(e.name, nameAndExtra[nameLen:]); err != nil {
-		return err
-	}
-
-	// If a descriptor follows, 0 means unknown. Info-ZIP and libarchive still write the size, even to a pipe.
-	agrees := func(local, central int64) bool {
-		unknown := hasDescriptor && local == 0
-		return unknown || local == central
-	}
-	if !agrees(int64(crc), int64(e.crc)) || !agrees(packed, e.packed) || !agrees(size, e.size) {
+	if !e.hasSizesAndChecksumOf(header) {
 		return refuse(Malformed, e.name, "its header and the directory give different sizes or checksums")
 	}
-	if hasDescriptor {
+	if e.hasDescriptor() {
 		return e.checkDescriptor(r)
 	}
 	return nil
+}
+
+// A zipLocalHeader is the fixed-size part of the header that precedes the data of a zip entry.
+type zipLocalHeader struct {
+	signature, crc         uint32
+	version, flags, method uint16
+	packed, size           int64
+	nameLen, extraLen      int64
+}
+
+// readZipLocalHeader reads the local header at offset, without validating it.
+func readZipLocalHeader(r io.ReaderAt, offset int64) (zipLocalHeader, error) {
+	var b [zipLocalLen]byte
+	if err := readFull(r, b[:], offset); err != nil {
+		return zipLocalHeader{}, err
+	}
+
+	le := binary.LittleEndian
+	return zipLocalHeader{
+		signature: le.Uint32(b[:]),
+		version:   le.Uint16(b[4:]) & 0xff,
+		flags:     le.Uint16(b[6:]),
+		method:    le.Uint16(b[8:]),
+		crc:       le.Uint32(b[14:]),
+		packed:    int64(le.Uint32(b[18:])),
+		size:      int64(le.Uint32(b[22:])),
+		nameLen:   int64(le.Uint16(b[26:])),
+		extraLen:  int64(le.Uint16(b[28:])),
+	}, nil
+}
+
+// hasDescriptor reports whether a data descriptor, with the sizes and the checksum, follows the data of e.
+func (e *zipEntry) hasDescriptor() bool { return e.flags&zipFlagDescriptor != 0 }
+
+// checkLocalNameAndExtra validates the name and the extra fields that follow the local header of e. The name must be
+// the one in the central directory.
+func (e *zipEntry) checkLocalNameAndExtra(r io.ReaderAt, header zipLocalHeader) error {
+	b := make([]byte, header.nameLen+header.extraLen)
+	if err := readFull(r, b, e.local+zipLocalLen); err != nil {
+		return err
+	}
+	if name := string(b[:header.nameLen]); name != e.raw {
+		return refuse(Malformed, e.name, "its header gives it the name "+quoteName(name))
+	}
+	return checkZipExtra(e.name, b[header.nameLen:])
+}
+
+// hasSizesAndChecksumOf reports whether the central directory's record e agrees with the sizes and the checksum in its
+// local header.
+func (e *zipEntry) hasSizesAndChecksumOf(header zipLocalHeader) bool {
+	// If a descriptor follows, 0 means unknown. Info-ZIP and libarchive still write the size, even to a pipe.
+	agrees := func(local, central int64) bool {
+		unknown := e.hasDescriptor() && local == 0
+		return unknown || local == central
+	}
+	return agrees(int64(header.crc), int64(e.crc)) && agrees(header.packed, e.packed) && agrees(header.size, e.size)
 }
 
 // checkDescriptor compares the data descriptor at the end of the entry with the central directory's record.

@@ -37,51 +37,67 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 		return fmt.Errorf("command %q is empty: %w", f.command(), fs.ErrInvalid)
 	}
 	tool := filepath.Base(words[0])
-	if elevatesPrivileges(tool) {
-		if noNewPrivs, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); noNewPrivs == 1 {
-			return fmt.Errorf("%s cannot work: %w; let the service manager grant the capabilities instead "+
-				"(AmbientCapabilities= of systemd) and remove them from %s (setcap -r), or unset NoNewPrivileges=",
-				tool, ErrNoNewPrivileges, src)
-		}
+	if elevatesPrivileges(tool) && hasNoNewPrivileges() {
+		return fmt.Errorf("%s cannot work: %w; let the service manager grant the capabilities instead "+
+			"(AmbientCapabilities= of systemd) and remove them from %s (setcap -r), or unset NoNewPrivileges=",
+			tool, ErrNoNewPrivileges, src)
 	}
-
 	path, err := exec.LookPath(words[0])
 	if err != nil {
 		return fmt.Errorf("%w; install it, or configure another command", err)
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, commandLimit,
 		fmt.Errorf("timed out after %v: %w", commandLimit, context.DeadlineExceeded))
 	defer cancel()
-
-	output := subprocess.Tail{Max: 2 << 10}
-	cmd := exec.CommandContext(ctx, path, append(words[1:], capsArg, dst)...)
-	cmd.Env = append(os.Environ(), "LC_ALL=C") // the output is matched against English messages below
-	cmd.Stdout = &output
-	cmd.Stderr = &output
-	// A new session has no terminal, so the command cannot prompt, and its process group can be killed as a whole.
-	subprocess.OwnSession(cmd)
-	cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }
-	cmd.WaitDelay = time.Second // sudo runs as root, so killing it may be denied
-	err = cmd.Run()
-	if !subprocess.Failed(err) {
+	err = runWithoutTerminal(ctx, path, append(words[1:], capsArg, dst))
+	if err == nil {
 		return nil
 	}
 	if ctx.Err() != nil {
 		return fmt.Errorf("%s: %w", words[0], context.Cause(ctx))
 	}
 
-	// Explain the failure with the command's output, and show how to permit the command.
-	message := output.Line()
-	switch {
-	case wantsPassword(message):
-		err = ErrPassword
-	case message != "":
-		err = fmt.Errorf("%w: %s", err, message)
-	}
+	// Show how to permit the command.
 	if rule, ruleErr := f.Rule(dst, src); ruleErr == nil && tool == "sudo" {
 		err = fmt.Errorf("%w; allow it with this line of sudoers: %s", err, rule)
 	}
 	return fmt.Errorf("%s: %w", words[0], err)
+}
+
+// hasNoNewPrivileges reports whether the kernel's no_new_privs flag is set, under which no command gains privileges.
+func hasNoNewPrivileges() bool {
+	flag, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0)
+	return flag == 1
+}
+
+// runWithoutTerminal runs the program at path so that it cannot prompt. It returns ErrPassword if the program fails for
+// lack of a password. Any other error includes the program's output.
+func runWithoutTerminal(ctx context.Context, path string, args []string) error {
+	output := subprocess.Tail{Max: 2 << 10}
+	cmd := exec.CommandContext(ctx, path, args...)
+	cmd.Env = append(os.Environ(), "LC_ALL=C") // the output is matched against English messages below
+	cmd.Stdout = &output
+	cmd.Stderr = &output
+
+	// A new session has no terminal, and its process group can be killed as a whole.
+	subprocess.OwnSession(cmd)
+	cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }
+	cmd.WaitDelay = time.Second // sudo runs as root, so killing it may be denied
+
+	err := cmd.Run()
+	if !subprocess.Failed(err) {
+		return nil
+	}
+
+	message := output.Line()
+	switch {
+	case wantsPassword(message):
+		return ErrPassword
+	case message != "":
+		return fmt.Errorf("%w: %s", err, message)
+	}
+	return err
 }
 
 // wantsPassword reports whether output is the message of sudo or sudo-rs that a password is required.

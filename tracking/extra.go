@@ -121,26 +121,59 @@ func encode(v any) ([]byte, error) {
 		return data, nil // the usual case: there are no unknown fields at any depth
 	}
 
-	var known, unknown map[string]json.RawMessage
+	var known map[string]json.RawMessage
 	if err := json.Unmarshal(data, &known); err != nil {
 		return nil, err
 	}
-	if extra := extraOf(object).String(); extra != "" {
-		if err := json.Unmarshal([]byte(extra), &unknown); err != nil {
-			return nil, fmt.Errorf("extra fields: %w", err)
-		}
+	unknown, err := unknownFieldsOf(object)
+	if err != nil {
+		return nil, err
 	}
 
-	// Rebuild the object, starting with the known fields in the order of the struct.
-	var fields []string
+	// Rebuild the object, starting with the known fields.
+	fields, err := encodeKnownFields(object, known)
+	if err != nil {
+		return nil, err
+	}
+	if len(unknown) > 0 {
+		encoded, err := json.Marshal(unknown)
+		if err != nil {
+			return nil, err
+		}
+		withoutBraces := encoded[1 : len(encoded)-1]
+		fields = append(fields, string(withoutBraces))
+	}
+	return []byte("{" + strings.Join(fields, ",") + "}"), nil
+}
+
+// unknownFieldsOf returns the JSON fields in the Extra of the struct object, by name. It leaves out any that has the
+// name of a field of the struct, even if that field is empty and omitted.
+func unknownFieldsOf(object reflect.Value) (map[string]json.RawMessage, error) {
+	extra := extraOf(object).String()
+	if extra == "" {
+		return nil, nil
+	}
+
+	var unknown map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(extra), &unknown); err != nil {
+		return nil, fmt.Errorf("extra fields: %w", err)
+	}
+	for i := range object.NumField() {
+		if name := jsonName(object.Type().Field(i)); name != "-" {
+			delete(unknown, name)
+		}
+	}
+	return unknown, nil
+}
+
+// encodeKnownFields returns the fields of the struct object as "name":value, in the order of the struct. marshalled
+// holds the values as package json has encoded them, by name.
+func encodeKnownFields(object reflect.Value, marshalled map[string]json.RawMessage) (fields []string, err error) {
 	for i := range object.NumField() {
 		name := jsonName(object.Type().Field(i))
-		if name != "-" {
-			delete(unknown, name) // also if the field is empty and omitted
-		}
-		raw, found := known[name]
+		raw, found := marshalled[name]
 		if !found {
-			continue
+			continue // package json has omitted it
 		}
 
 		// Package json has left out the unknown fields of a nested struct, so encode that again.
@@ -152,16 +185,7 @@ func encode(v any) ([]byte, error) {
 		}
 		fields = append(fields, `"`+name+`":`+string(raw))
 	}
-
-	if len(unknown) > 0 {
-		encoded, err := json.Marshal(unknown)
-		if err != nil {
-			return nil, err
-		}
-		withoutBraces := encoded[1 : len(encoded)-1]
-		fields = append(fields, string(withoutBraces))
-	}
-	return []byte("{" + strings.Join(fields, ",") + "}"), nil
+	return fields, nil
 }
 
 // encodeField returns the JSON of f, including the unknown fields that were saved when it was decoded. f must be a

@@ -49,37 +49,41 @@ func (c *RunCodec) Decode(data []byte) (Run, error) {
 // read updates the cache of decoded event log lines to match raw, the elements of the log's JSON array, and reports
 // whether it could parse them. It decodes only the lines that are not cached yet.
 func (c *RunCodec) read(raw []byte) bool {
-	// A log drops lines at its start and gains lines at its end. So try each number of dropped lines, until raw begins
-	// with all the cached lines that remain.
-	for dropped := range c.ends {
-		start := c.startOf(dropped)
-		kept := c.raw[start:]
-		added, startsWithKept := bytes.CutPrefix(raw, kept)
-		if !startsWithKept {
-			continue
-		}
-		if len(added) > 0 && added[0] != ',' {
-			continue // the match does not end between two lines
-		}
-
-		// Reuse the kept lines, whose offsets move to the front. Parse only the added lines, which follow the comma.
-		next := RunCodec{lines: slices.Clone(c.lines[dropped:])}
-		for _, end := range c.ends[dropped:] {
-			next.ends = append(next.ends, end-start)
-		}
-		if len(added) > 0 && !next.add(added[1:], len(kept)+1) {
-			return false
-		}
-		next.raw = bytes.Clone(raw)
-		*c = next
-		return true
+	dropped, overlaps := c.droppedLines(raw)
+	if !overlaps { // no cached line can be reused
+		*c = RunCodec{raw: bytes.Clone(raw)}
+		return c.add(raw, 0)
 	}
 
-	// No cached line can be reused.
-	next := RunCodec{raw: bytes.Clone(raw)}
-	ok := next.add(raw, 0)
+	// Reuse the other cached lines, whose offsets move to the front.
+	shift := c.startOf(dropped)
+	next := RunCodec{lines: slices.Clone(c.lines[dropped:])}
+	for _, end := range c.ends[dropped:] {
+		next.ends = append(next.ends, end-shift)
+	}
+
+	// Parse only the added lines, which follow the reused ones after a comma.
+	reusedLen := len(c.raw) - shift
+	if len(raw) > reusedLen && !next.add(raw[reusedLen+1:], reusedLen+1) {
+		return false
+	}
+	next.raw = bytes.Clone(raw)
 	*c = next
-	return ok
+	return true
+}
+
+// droppedLines returns how many of the cached lines are missing from the start of raw, a later state of the event log.
+// A log drops lines at its start and gains lines at its end, so raw must begin with all the other cached lines.
+// overlaps is false if it does not for any number.
+func (c *RunCodec) droppedLines(raw []byte) (dropped int, overlaps bool) {
+	for first := range c.ends {
+		added, found := bytes.CutPrefix(raw, c.raw[c.startOf(first):])
+		endsBetweenLines := len(added) == 0 || added[0] == ','
+		if found && endsBetweenLines {
+			return first, true
+		}
+	}
+	return 0, false
 }
 
 // startOf returns the offset in c.raw at which the cached line i begins.

@@ -81,45 +81,21 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	quorum := checkQuorum(&view, opt)
 	view = view.Without(opt.Forget)
 
-	// Check the machines and their certificates concurrently.
-	machineOpt := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
-	var otherMachines, certificates []Check
-	var unchecked map[string]string // why a member has no results, by its ID
-	var checking sync.WaitGroup
-	byWave := fetchesByWave(&view, opt)
-	if !byWave { // if members fetch by wave, the canary must not wait for the other members' checks
-		checking.Go(func() { otherMachines, unchecked = o.peers.Check(ctx, &view, machineOpt, unseen) })
-	}
-	checking.Go(func() { certificates = o.peers.CheckCertificates(ctx, view.Members, o.longestRun(&view)) })
-	report, err := o.Check(ctx, machineOpt)
-	checking.Wait()
+	report, unchecked, err := o.checkMemberMachines(ctx, &view, opt, unseen)
 	if err != nil {
 		return CheckReport{}, err
 	}
-
-	for _, m := range view.Members {
-		member := view.StatusMember(m)
-		brief := MemberBrief{ID: member.ID, Role: member.Role, Version: member.Version, Healthy: member.Healthy}
-		report.Members = append(report.Members, brief)
-	}
+	report.Members = appendMemberBriefs(report.Members, &view)
 
 	// Add the checks of the cluster as a whole.
-	clusterChecks := o.checkCluster(ctx, &view, quorum, unseen, unchecked)
-	checks := slices.Concat(report.Checks, otherMachines, certificates, clusterChecks)
+	checks := slices.Concat(report.Checks, o.checkCluster(ctx, &view, quorum, unseen, unchecked))
 	if view.Fleet {
 		checks = append(checks, view.MembersServing())
 	}
 	checks = append(checks, view.CheckAlarms(alarms)...)
+	checks = o.applyCheckOptions(checks, &view, opt)
 
-	// Apply the operator's options to the results.
-	precheck.Skip(checks, opt.Skip)
-	checks = view.ExcuseMembers(checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
-	if byWave {
-		noteCheckedByWave(checks)
-	}
-	noteExcluded(checks, api.CheckOwn, opt.Forget)
-	noteExcluded(checks, api.CheckMembers, decide.Union(opt.Forget, excludedMembers(&view)))
-
+	// Add the checks that compare the request with the recorded run and the running versions.
 	checks = append(checks, checkIdle(&view, opt, report.Archive))
 	if report.Archive != nil {
 		checks = append(checks, checkOlder(&view, report, report.Archive.Manifest.Version)...)
@@ -128,6 +104,53 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	report.Checks = checks
 	report.Ready = precheck.Conclude(checks, opt.Skip)
 	return report, nil
+}
+
+// checkMemberMachines concurrently checks this machine, those of the other members, and the members' certificates. It
+// returns this machine's report with all these checks in it. The members in unseen are asked although they are listed
+// as unhealthy. unchecked holds, by ID, why a member has no results.
+func (o *Orchestrator) checkMemberMachines(ctx context.Context, v *decide.View, opt CheckOptions,
+	unseen []string) (report CheckReport, unchecked map[string]string, err error) {
+	machineOpt := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
+
+	var otherMachines, certificates []Check
+	var checking sync.WaitGroup
+	if !fetchesByWave(v, opt) { // if members fetch by wave, the canary must not wait for the other members' checks
+		checking.Go(func() { otherMachines, unchecked = o.peers.Check(ctx, v, machineOpt, unseen) })
+	}
+	checking.Go(func() { certificates = o.peers.CheckCertificates(ctx, v.Members, o.longestRun(v)) })
+	report, err = o.Check(ctx, machineOpt)
+	checking.Wait()
+	if err != nil {
+		return CheckReport{}, nil, err
+	}
+
+	report.Checks = slices.Concat(report.Checks, otherMachines, certificates)
+	return report, unchecked, nil
+}
+
+// appendMemberBriefs appends a summary of each member of v to briefs.
+func appendMemberBriefs(briefs []MemberBrief, v *decide.View) []MemberBrief {
+	for _, m := range v.Members {
+		member := v.StatusMember(m)
+		brief := MemberBrief{ID: member.ID, Role: member.Role, Version: member.Version, Healthy: member.Healthy}
+		briefs = append(briefs, brief)
+	}
+	return briefs
+}
+
+// applyCheckOptions adapts the results in checks to the operator's options, and returns them. It marks the skipped
+// checks, excuses the members that the rollout can do without, and notes which members a result does not cover.
+func (o *Orchestrator) applyCheckOptions(checks []Check, v *decide.View, opt CheckOptions) []Check {
+	precheck.Skip(checks, opt.Skip)
+	checks = v.ExcuseMembers(checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
+
+	if fetchesByWave(v, opt) {
+		noteCheckedByWave(checks)
+	}
+	noteExcluded(checks, api.CheckOwn, opt.Forget)
+	noteExcluded(checks, api.CheckMembers, decide.Union(opt.Forget, excludedMembers(v)))
+	return checks
 }
 
 // observeSettled is like observe but, as Start does, waits briefly for the membership to notice members that have just
@@ -202,42 +225,57 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 		return check
 	}
 
-	// The recorded run is no obstacle if it has the same archive, or if the upload replaces it.
-	isUpload := opt.Head != nil
-	sameArchive := rel != nil && string(rel.Sums) == run.Archive.Sums
-	switch {
-	case sameArchive && run.Status == tracking.Staged:
-		check.Title = "it is already staged"
+	if why := whyRunIsNoObstacle(v, opt, rel); why != "" {
+		check.Title = why
 		return check
-	case isUpload && v.Replaceable():
-		check.Title = "no member is serving, so the upgrade to " + decide.Title(run.Archive) +
-			" is cancelled for this one"
-		return check
-	case isUpload && replaces(opt.Replace, run):
-		check.Title = decide.Title(run.Archive) + " is staged, and will be replaced"
+	}
+	remedy, blocks := blockingRunRemedy(run, opt)
+	if !blocks {
 		return check
 	}
 
-	// A run in progress blocks every request, and a staged archive only the upload of another.
-	switch {
-	case run.Status == tracking.Working:
-		check.Fix.Text = "wait until it has ended, or cancel it"
-	case isUpload && run.Status == tracking.Staged:
-		check.Fix.Text = "start it, or remove it with unstage"
-	case isUpload && run.Status == tracking.Staging:
-		check.Fix.Text = "wait until it is staged, or remove it with unstage"
-	default:
-		return check
-	}
 	check.Result = Fail
-	check.Title = describeBlockingRun(run)
-
-	if run.Wish == tracking.Cancel {
+	if run.Wish == tracking.Cancel { // the run is already being cancelled, so the operator only has to wait
 		refusal := refuseCancelling(run)
 		check.Title = refusal.Message + "."
 		check.Fix.Text = refusal.Remedy
+		return check
 	}
+	check.Title = describeBlockingRun(run)
+	check.Fix.Text = remedy
 	return check
+}
+
+// whyRunIsNoObstacle returns an explanation for the operator if the recorded run has already staged rel, or if the
+// upload that opt describes replaces that run. Otherwise it returns "".
+func whyRunIsNoObstacle(v *decide.View, opt CheckOptions, rel *archive.Release) string {
+	run := &v.Run
+	sameArchive := rel != nil && string(rel.Sums) == run.Archive.Sums
+	isUpload := opt.Head != nil
+	switch {
+	case sameArchive && run.Status == tracking.Staged:
+		return "it is already staged"
+	case isUpload && v.Replaceable():
+		return "no member is serving, so the upgrade to " + decide.Title(run.Archive) + " is cancelled for this one"
+	case isUpload && replaces(opt.Replace, run):
+		return decide.Title(run.Archive) + " is staged, and will be replaced"
+	}
+	return ""
+}
+
+// blockingRunRemedy reports whether the status of run blocks the request opt, and what the operator can do about that.
+// A run in progress blocks every request, and a staged archive only the upload of another.
+func blockingRunRemedy(run *tracking.Run, opt CheckOptions) (remedy string, blocks bool) {
+	isUpload := opt.Head != nil
+	switch {
+	case run.Status == tracking.Working:
+		return "wait until it has ended, or cancel it", true
+	case isUpload && run.Status == tracking.Staged:
+		return "start it, or remove it with unstage", true
+	case isUpload && run.Status == tracking.Staging:
+		return "wait until it is staged, or remove it with unstage", true
+	}
+	return "", false
 }
 
 // describeBlockingRun returns a sentence about r and the operator who began it, for a request that r blocks.
@@ -260,11 +298,35 @@ func describeBlockingRun(r *tracking.Run) string {
 // checkOlder returns a warning if version next is older than a running version, or than the fleet's data requires. The
 // release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
 func checkOlder(v *decide.View, report CheckReport, next string) []Check {
-	// Find the member with the newest version above next.
-	var newest MemberBrief
-	self := MemberBrief{ID: v.Self, Version: report.Version}
-	for _, member := range append([]MemberBrief{self}, report.Members...) {
-		if !isOlder(next, member.Version) {
+	warning := func(memberID, title string) []Check {
+		return []Check{{
+			ID:        api.CheckOlder,
+			Member:    memberID,
+			Severity:  Warning,
+			Skippable: true,
+			Result:    Fail,
+			At:        v.Now,
+			Title:     title,
+			Why:       "an older binary may not read the data of a newer one",
+			Fix:       Fix{Text: "continue only if you intend to downgrade"},
+		}}
+	}
+
+	members := append([]MemberBrief{{ID: v.Self, Version: report.Version}}, report.Members...)
+	if newest := newestMemberAbove(members, next); newest.Version != "" {
+		return warning(newest.ID, fmt.Sprintf("%s is older than %s, which is running.", next, newest.Version))
+	}
+	if needed := v.Run.Fleet.Oldest; needed != "" && isOlder(next, needed) {
+		return warning(v.Self, fmt.Sprintf("%s is older than %s, which the shared data need.", next, needed))
+	}
+	return nil
+}
+
+// newestMemberAbove returns the member with the newest version of those that are newer than floor, or the zero value if
+// there is none.
+func newestMemberAbove(members []MemberBrief, floor string) (newest MemberBrief) {
+	for _, member := range members {
+		if !isOlder(floor, member.Version) {
 			continue
 		}
 		order, _ := version.Compare(member.Version, newest.Version)
@@ -272,30 +334,7 @@ func checkOlder(v *decide.View, report CheckReport, next string) []Check {
 			newest = member
 		}
 	}
-
-	var memberID, title string
-	switch {
-	case newest.Version != "":
-		memberID = newest.ID
-		title = fmt.Sprintf("%s is older than %s, which is running.", next, newest.Version)
-	case v.Run.Fleet.Oldest != "" && isOlder(next, v.Run.Fleet.Oldest):
-		memberID = v.Self
-		title = fmt.Sprintf("%s is older than %s, which the shared data need.", next, v.Run.Fleet.Oldest)
-	default:
-		return nil
-	}
-
-	return []Check{{
-		ID:        api.CheckOlder,
-		Member:    memberID,
-		Severity:  Warning,
-		Skippable: true,
-		Result:    Fail,
-		At:        v.Now,
-		Title:     title,
-		Why:       "an older binary may not read the data of a newer one",
-		Fix:       Fix{Text: "continue only if you intend to downgrade"},
-	}}
+	return newest
 }
 
 // isOlder reports whether the versions a and b can be compared, and a precedes b.

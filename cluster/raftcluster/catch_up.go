@@ -97,14 +97,9 @@ func (m *Member) syncAsLeader(ctx context.Context) (uint64, error) {
 	}
 
 	// After the first Barrier of a term the commit index is current, so try to avoid writing another.
-	barrierIndex, hasBarrier := m.barrier.indexIn(term)
-	if hasBarrier {
-		if err := m.wait(ctx, m.c.Raft.VerifyLeader); err != nil {
+	if barrierIndex, hasBarrier := m.barrier.indexIn(term); hasBarrier {
+		if err := m.verifyLeadsSince(ctx, term); err != nil {
 			return 0, err
-		}
-		// If the term is still the same, this member has led all the time.
-		if m.c.Raft.CurrentTerm() != term {
-			return 0, fmt.Errorf("leadership of %s has changed: %w", m.c.Local, errAgain)
 		}
 		commit := m.c.Raft.CommitIndex()
 		if barrierIndex >= commit || m.appliedSoon(ctx, commit) {
@@ -114,18 +109,40 @@ func (m *Member) syncAsLeader(ctx context.Context) (uint64, error) {
 
 	// This is the first call in the term, or the state machine has not reached the commit index promptly, as when the
 	// log ends with internal entries.
+	if err := m.writeBarrier(ctx, term); err != nil {
+		return 0, err
+	}
+	return m.c.Applied(), nil
+}
+
+// verifyLeadsSince returns nil if a quorum confirms the local member as the leader, and term is still the current
+// term. The member has then led all the time since it read term.
+func (m *Member) verifyLeadsSince(ctx context.Context, term uint64) error {
+	if err := m.wait(ctx, m.c.Raft.VerifyLeader); err != nil {
+		return err
+	}
+	if m.c.Raft.CurrentTerm() != term {
+		return fmt.Errorf("leadership of %s has changed: %w", m.c.Local, errAgain)
+	}
+	return nil
+}
+
+// writeBarrier commits a Barrier, which waits until all earlier entries are applied. If term is still the current term,
+// it remembers the Barrier's log index for later calls of syncAsLeader.
+func (m *Member) writeBarrier(ctx context.Context, term uint64) error {
 	var future raft.Future
-	writeBarrier := func() raft.Future {
+	start := func() raft.Future {
 		future = m.c.Raft.Barrier(enqueueTime)
 		return future
 	}
-	if err := m.wait(ctx, writeBarrier); err != nil {
-		return 0, err
+	if err := m.wait(ctx, start); err != nil {
+		return err
 	}
+
 	if f, ok := future.(raft.IndexFuture); ok && m.c.Raft.CurrentTerm() == term {
 		m.barrier.advance(term, f.Index())
 	}
-	return m.c.Applied(), nil
+	return nil
 }
 
 // appliedSoon reports whether the state machine reaches index within a few milliseconds. In a busy cluster it usually

@@ -197,24 +197,11 @@ func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
 func (p *peers) resolve(u *url.URL) (to raft.Server, below string, err error) {
 	var found []string
 	for _, server := range p.servers() {
-		base, err := url.Parse(p.addresses.urlOf(server))
-		if err != nil {
-			continue
+		if path, ok := p.pathInAPIOf(server, u); ok {
+			to = server
+			below = path
+			found = append(found, string(server.ID))
 		}
-
-		sameOrigin := base.Scheme == u.Scheme && base.Host == u.Host
-		rest, hasBasePath := strings.CutPrefix(u.Path, strings.TrimRight(base.Path, "/"))
-		switch {
-		case sameOrigin && hasBasePath && strings.HasPrefix(rest, "/"):
-			below = rest
-		case u.Host == string(server.Address):
-			// URLs from before the first lookup have the raft address.
-			below = u.Path
-		default:
-			continue
-		}
-		to = server
-		found = append(found, string(server.ID))
 	}
 
 	switch len(found) {
@@ -225,6 +212,26 @@ func (p *peers) resolve(u *url.URL) (to raft.Server, below string, err error) {
 	}
 	return to, "", fmt.Errorf("raftcluster: %s is the upgrade API of %s: JoinConfig.URL must tell members apart: %w",
 		u.Host, strings.Join(found, " and "), errors.ErrUnsupported)
+}
+
+// pathInAPIOf returns the path of u relative to the upgrade API of server, or false if u is not in that API.
+func (p *peers) pathInAPIOf(server raft.Server, u *url.URL) (path string, ok bool) {
+	base, err := url.Parse(p.addresses.urlOf(server))
+	if err != nil {
+		return "", false
+	}
+
+	sameOrigin := base.Scheme == u.Scheme && base.Host == u.Host
+	rest, hasBasePath := strings.CutPrefix(u.Path, strings.TrimRight(base.Path, "/"))
+	if sameOrigin && hasBasePath && strings.HasPrefix(rest, "/") {
+		return rest, true
+	}
+
+	// Until the URL of a member has been looked up, its raft address stands in for it.
+	if u.Host == string(server.Address) {
+		return u.Path, true
+	}
+	return "", false
 }
 
 // serve answers the other members until the port is closed.

@@ -205,33 +205,38 @@ func (f *wrapped) Restore(r io.ReadCloser) error {
 		return f.replica.Restore(r, f.app.Restore)
 	}
 
-	head := make([]byte, len(recordHead)+8)
-	n, err := io.ReadFull(r, head)
-	tooShort := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	if err != nil && !tooShort {
+	record, rest, err := splitSnapshot(r)
+	if err != nil {
 		return fmt.Errorf("raftcluster: restore a snapshot: %w", err)
-	}
-
-	lengthField, hasRecord := bytes.CutPrefix(head, []byte(recordHead))
-	if tooShort || !hasRecord {
-		// The whole snapshot is the application's, including the bytes that were just read.
-		if err := f.record.Restore(nil); err != nil {
-			return err
-		}
-		whole := reread{Reader: io.MultiReader(bytes.NewReader(head[:n]), r), Closer: r}
-		return f.replica.Restore(whole, f.app.Restore)
-	}
-
-	length := binary.BigEndian.Uint64(lengthField)
-	record, err := io.ReadAll(io.LimitReader(r, int64(min(length, 1<<40))))
-	if err != nil || uint64(len(record)) < length {
-		return fmt.Errorf("raftcluster: restore a snapshot: %d bytes of the record, of %d: %w",
-			len(record), length, errors.Join(err, io.ErrUnexpectedEOF))
 	}
 	if err := f.record.Restore(record); err != nil {
 		return err
 	}
-	return f.replica.Restore(r, f.app.Restore)
+	return f.replica.Restore(rest, f.app.Restore)
+}
+
+// splitSnapshot reads the upgrade record from the start of the snapshot r, and returns it with a reader for the
+// application's part. record is nil if the snapshot has none.
+func splitSnapshot(r io.ReadCloser) (record []byte, rest io.ReadCloser, err error) {
+	head := make([]byte, len(recordHead)+8)
+	n, err := io.ReadFull(r, head)
+	tooShort := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if err != nil && !tooShort {
+		return nil, nil, err
+	}
+
+	if tooShort || !bytes.HasPrefix(head, []byte(recordHead)) {
+		// The whole snapshot is the application's, including the bytes that were just read.
+		return nil, reread{Reader: io.MultiReader(bytes.NewReader(head[:n]), r), Closer: r}, nil
+	}
+
+	length := binary.BigEndian.Uint64(head[len(recordHead):])
+	record, err = io.ReadAll(io.LimitReader(r, int64(min(length, 1<<40)))) // a damaged length could overflow an int64
+	if err != nil || uint64(len(record)) < length {
+		return nil, nil, fmt.Errorf("%d bytes of the record, of %d: %w",
+			len(record), length, errors.Join(err, io.ErrUnexpectedEOF))
+	}
+	return record, r, nil
 }
 
 // A reread is a stream whose first bytes are read again.

@@ -79,38 +79,52 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 func (a archives) uploadContent(ctx context.Context, id string, r io.Reader) (archive.Digest, int64, error) {
 	hash := sha256.New()
 	buffer := make([]byte, maxBatch*chunkSize)
-	var size int64
-	batch := int64(1) // in chunks
+	upload := chunkUpload{archives: a, id: id, batch: 1}
 	for {
-		data, err := fill(ctx, r, buffer[:batch*chunkSize])
+		want := upload.batch * chunkSize
+		data, err := fill(ctx, r, buffer[:want])
 		if err != nil {
 			return "", 0, err
 		}
 		hash.Write(data)
-		ended := int64(len(data)) < batch*chunkSize
-
-		// Send the data. Normally one statement carries all of them; after a failure, they go in smaller parts.
-		for len(data) > 0 {
-			part := data[:min(int64(len(data)), batch*chunkSize)]
-			began := time.Now()
-			err := a.addChunks(ctx, id, size/chunkSize, part)
-			if err != nil && len(part) > chunkSize {
-				batch = 1 // the link may have become too slow for a batch
-				continue
-			}
-			if err != nil {
-				return "", 0, err
-			}
-
-			data = data[len(part):]
-			size += int64(len(part))
-			batch = nextBatch(batch, time.Since(began))
+		if err := upload.send(ctx, data); err != nil {
+			return "", 0, err
 		}
 
-		if ended {
-			return archive.Digest(fmt.Sprintf("sha256:%x", hash.Sum(nil))), size, nil
+		if int64(len(data)) < want { // r has ended
+			return archive.Digest(fmt.Sprintf("sha256:%x", hash.Sum(nil))), upload.sent, nil
 		}
 	}
+}
+
+// A chunkUpload is the progress of copying an archive's content to the database.
+type chunkUpload struct {
+	archives archives
+	id       string
+	sent     int64 // in bytes
+	batch    int64 // how many chunks the next statement may carry
+}
+
+// send appends data to the upload, and adapts u.batch to the speed of the database. Normally one statement carries all
+// of data. After a failure, they go in smaller parts.
+func (u *chunkUpload) send(ctx context.Context, data []byte) error {
+	for len(data) > 0 {
+		part := data[:min(int64(len(data)), u.batch*chunkSize)]
+		began := time.Now()
+		err := u.archives.addChunks(ctx, u.id, u.sent/chunkSize, part)
+		if err != nil && len(part) > chunkSize {
+			u.batch = 1 // the link may have become too slow for a batch
+			continue
+		}
+		if err != nil {
+			return err
+		}
+
+		data = data[len(part):]
+		u.sent += int64(len(part))
+		u.batch = nextBatch(u.batch, time.Since(began))
+	}
+	return nil
 }
 
 // addChunks stores data as chunks of the upload id, numbered from first, and postpones the upload's expiry.

@@ -179,16 +179,18 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 					quote(d.schema), err)
 			}
 
-		case isNotPrimary(err) || isBroken(err):
-			if !isNotPrimary(err) {
-				s.repeated = true // the statement may have taken effect before the connection broke
-			}
+		case isNotPrimary(err):
 			reconnectsLeft--
-			if reconnectsLeft < 0 {
-				return d.explain(err)
-			}
+
+		case isBroken(err):
+			s.repeated = true // the statement may have taken effect before the connection broke
+			reconnectsLeft--
 
 		default:
+			return d.explain(err)
+		}
+
+		if reconnectsLeft < 0 {
 			return d.explain(err)
 		}
 	}

@@ -43,32 +43,37 @@ func (p *poller) round(m *membership) error {
 			return err
 		}
 
-		// Join if m is new, was evicted or was marked as unhealthy. The next poll shows whether that has worked.
 		listedHealthy := result.Healthy != nil && *result.Healthy
-		if !m.entered || !listedHealthy {
-			// Use m.ctx, so that a stopped member does not join. result.Leaves guards against a Leave since the poll.
-			if err := m.enter(m.ctx, result.Leaves, p.promised); err != nil && m.isLive() {
-				return err
-			}
-			continue
+		if m.entered && listedHealthy {
+			return p.maintainFleet(ctx, m, result)
 		}
 
-		// Duty means that m must replace a lost leader or, as the leader, handle the missed heartbeats of others.
-		if result.Duty {
-			if m.reapMembers(m.ctx) != nil {
-				return nil // the heartbeat itself has succeeded, and the next poll sets Duty again
-			}
-			_, err := p.poll(ctx, m) // fetches what reapMembers has changed
+		// m is new, was evicted or was marked as unhealthy, so join. The next poll shows whether that has worked.
+		// Use m.ctx, so that a stopped member does not join. result.Leaves guards against a Leave since the poll.
+		if err := m.enter(m.ctx, result.Leaves, p.promised); err != nil && m.isLive() {
 			return err
 		}
-
-		if result.Leader == m.id && time.Since(m.swept) > sweepEvery*p.promised {
-			m.swept = time.Now()
-			go archives{m.Fleet}.sweep(m.ctx)
-		}
-		return nil
 	}
 	return errors.New("could not join yet, since other members keep leaving")
+}
+
+// maintainFleet does the work for the whole fleet that the result of a poll assigns to m, a healthy member.
+func (p *poller) maintainFleet(ctx context.Context, m *membership, result pollResult) error {
+	// Duty means that m must replace a lost leader or, as the leader, handle the missed heartbeats of others.
+	if result.Duty {
+		if m.reapMembers(m.ctx) != nil {
+			return nil // the heartbeat itself has succeeded, and the next poll sets Duty again
+		}
+		_, err := p.poll(ctx, m) // fetches what reapMembers has changed
+		return err
+	}
+
+	// From time to time, the leader deletes obsolete archives.
+	if result.Leader == m.id && time.Since(m.swept) > sweepEvery*p.promised {
+		m.swept = time.Now()
+		go archives{m.Fleet}.sweep(m.ctx)
+	}
+	return nil
 }
 
 // poll sends the heartbeat of the local member m, unless m is nil. The same statement fetches which keys and members

@@ -56,25 +56,39 @@ func (t *Transport) reload() (*http.Transport, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	if t.current == nil {
+		return t.loadFirst()
+	}
+
 	text, err := os.ReadFile(t.File)
-	keepCurrent := err != nil || bytes.Equal(text, t.loadedPEM) // the file is unreadable, or unchanged
-	if t.current != nil && keepCurrent {
-		return t.current, nil
+	if err != nil || bytes.Equal(text, t.loadedPEM) {
+		return t.current, nil // the file is unreadable, or unchanged
+	}
+	pool, err := t.loadPool()
+	if err != nil {
+		return t.current, nil // the file is probably being rewritten
+	}
+	return t.replaceCurrent(pool, text), nil
+}
+
+// loadFirst builds the first transport. There is no earlier one to fall back on, so it fails if File cannot be loaded,
+// unless File is optional and missing. The caller holds t.mu.
+func (t *Transport) loadFirst() (*http.Transport, error) {
+	text, err := os.ReadFile(t.File)
+	if t.Optional && errors.Is(err, fs.ErrNotExist) {
+		return t.replaceCurrent(nil, text), nil // a nil pool means the system's CAs
 	}
 
-	// Load the CAs. While an optional file is missing, pool stays nil, which means the system's CAs.
-	var pool *x509.CertPool
-	mustLoad := !t.Optional || !errors.Is(err, fs.ErrNotExist)
-	if mustLoad {
-		pool, err = t.loadPool()
-		if err != nil && t.current != nil {
-			return t.current, nil // the file is probably being rewritten
-		}
-		if err != nil {
-			return nil, err
-		}
+	pool, err := t.loadPool()
+	if err != nil {
+		return nil, err
 	}
+	return t.replaceCurrent(pool, text), nil
+}
 
+// replaceCurrent makes a transport that trusts pool the current one, and returns it. text is the content of File that
+// pool stands for. The caller holds t.mu.
+func (t *Transport) replaceCurrent(pool *x509.CertPool, text []byte) *http.Transport {
 	fresh := t.Base.Clone()
 	if fresh.TLSClientConfig == nil {
 		fresh.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
@@ -87,7 +101,7 @@ func (t *Transport) reload() (*http.Transport, error) {
 	}
 	t.current = fresh
 	t.loadedPEM = text
-	return fresh, nil
+	return fresh
 }
 
 // loadPool returns a pool with the CAs in File and ExtraCAs.

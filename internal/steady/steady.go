@@ -59,16 +59,7 @@ func (c *Clock) Correct(stamp time.Time) time.Time {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// The origin of a timestamp is the same moment on the monotonic clock. It is estimated once, at first sight.
-	origin, known := c.origins[stamp]
-	if !known {
-		// Forward jumps of the wall clock do not add to the age, and a timestamp in the future has the age zero.
-		unsteppedNow := c.wall(now).Add(-max(0, c.stepped(now)))
-		age := max(0, unsteppedNow.Sub(stamp))
-		origin = now.Add(-age)
-		c.origins[stamp] = origin
-		c.ahead[stamp] = stamp.Sub(c.wall(now)) // for Implausible
-	}
+	origin := c.originOf(stamp, now) // the same moment as stamp, on the monotonic clock
 
 	apparentAge := c.wall(now).Sub(stamp)
 	realAge := now.Sub(origin)
@@ -79,6 +70,23 @@ func (c *Clock) Correct(stamp time.Time) time.Time {
 		c.origins[corrected] = origin
 	}
 	return corrected
+}
+
+// originOf returns the moment of stamp on the monotonic clock. It estimates that only once, at first sight, and then
+// remembers it. The caller holds c.mu.
+func (c *Clock) originOf(stamp, now time.Time) time.Time {
+	if origin, known := c.origins[stamp]; known {
+		return origin
+	}
+
+	// Forward jumps of the wall clock do not add to the age, and a timestamp in the future has the age zero.
+	unsteppedNow := c.wall(now).Add(-max(0, c.stepped(now)))
+	age := max(0, unsteppedNow.Sub(stamp))
+	origin := now.Add(-age)
+
+	c.origins[stamp] = origin
+	c.ahead[stamp] = stamp.Sub(c.wall(now)) // for Implausible
+	return origin
 }
 
 // Since returns the age of stamp, not counting jumps of the wall clock.

@@ -77,38 +77,47 @@ func (t table) of(pid int, label string) (name string, waiter int, stopsContaine
 	if pid == 1 {
 		return "", 0, true
 	}
-	self := t(pid)
-	parentName := t(self.parent).name
+	parent := t(pid).parent
+	parentName := t(parent).name
 
-	// Walk up from pid. In each step, ancestor is the parent of child.
-	child := pid
-	for {
-		ancestor := t(child).parent
-		ancestorName := t(ancestor).name
-
-		// An ancestor that has only adopted child would not restart it, so the search ends.
-		if t.adopted(child, ancestorName, label) {
-			// A parent that has adopted pid is reported without a name, except systemd, which can track such a process.
-			if child == pid && ancestorName != "systemd" {
-				return "", ancestor, false
-			}
-			return parentName, self.parent, false
+	// A parent that has only adopted pid is reported without a name, except systemd, which can track such a process.
+	if t.adopted(pid, parentName, label) {
+		if parentName == "systemd" {
+			return parentName, parent, false
 		}
-		if Restarts(ancestorName) {
-			return ancestorName, ancestor, false
-		}
-
-		// Go on only past a wrapper: an init process or a script. With a terminal, a shell may be interactive instead.
-		isWrapperScript := isScript(ancestorName) && !self.terminal
-		isWrapper := IsInit(ancestorName) || isWrapperScript
-		if !isWrapper {
-			return parentName, self.parent, false
-		}
-		if ancestor == 1 { // there are only wrappers up to process 1, and they may exit with pid
-			return parentName, self.parent, true
-		}
-		child = ancestor
+		return "", parent, false
 	}
+
+	name, waiter, stopsContainer = t.nearestSupervisor(pid, label)
+	if name == "" {
+		return parentName, parent, stopsContainer
+	}
+	return name, waiter, false
+}
+
+// nearestSupervisor walks up from process pid past its wrappers, which are scripts and init processes, and returns the
+// name and PID of the supervisor above them. name is "" if there is none. onlyWrappers reports that the wrappers reach
+// up to process 1, which may then exit with pid. label is the value of launchd's XPC_SERVICE_NAME.
+func (t table) nearestSupervisor(pid int, label string) (name string, supervisor int, onlyWrappers bool) {
+	hasTerminal := t(pid).terminal
+	for child := pid; child != 1; {
+		parent := t(child).parent
+		parentName := t(parent).name
+
+		switch {
+		case t.adopted(child, parentName, label):
+			return "", 0, false // a process does not restart what it has only adopted
+		case Restarts(parentName):
+			return parentName, parent, false
+		case IsInit(parentName):
+			child = parent
+		case isScript(parentName) && !hasTerminal: // with a terminal, it may be an interactive shell instead
+			child = parent
+		default:
+			return "", 0, false
+		}
+	}
+	return "", 0, true
 }
 
 // adopted reports whether the parent of process pid, which is called parentName, has not started it. label is the value

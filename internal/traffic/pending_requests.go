@@ -119,16 +119,7 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 		return
 	}
 
-	// Find the route, or create it.
-	to := t.routes[string(name)]
-	if to == nil && len(t.routes) < MaxRoutes && len(name) > 0 {
-		created := cleanName(string(name))
-		m.edit(func(routes map[string]*route) { addRoute(routes, created) })
-		to = m.tables[0].Load().routes[created]
-		if to != nil {
-			to.missed.Store(m.misses.has(name))
-		}
-	}
+	to := m.findOrCreateRoute(t, name)
 	if to == nil {
 		return // the table is full, or the request has no name
 	}
@@ -149,6 +140,25 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	p.routes[0].begun.Add(-1)
 	to.begun.Add(1)
 	p.routes[0] = to
+}
+
+// findOrCreateRoute returns the route called name in t, the Meter's own table, and creates it if it is missing. It
+// returns nil if the route cannot be created.
+func (m *Meter) findOrCreateRoute(t *table, name []byte) *route {
+	if existing := t.routes[string(name)]; existing != nil {
+		return existing
+	}
+	if len(t.routes) >= MaxRoutes || len(name) == 0 {
+		return nil
+	}
+
+	cleaned := cleanName(string(name))
+	m.edit(func(routes map[string]*route) { addRoute(routes, cleaned) })
+	created := m.tables[0].Load().routes[cleaned] // edit has replaced t
+	if created != nil {
+		created.missed.Store(m.misses.has(name))
+	}
+	return created
 }
 
 // appendName appends the request's route name to name. It uses the router's endpoint if there is one, and otherwise the

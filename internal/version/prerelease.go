@@ -55,20 +55,39 @@ func comparePre(a, b string) (order int, ok bool) {
 	y := tokens(b)
 	common := min(len(x), len(y))
 	for i := range common {
-		numberX, errX := strconv.ParseUint(x[i], 10, 64)
-		numberY, errY := strconv.ParseUint(y[i], 10, 64)
-		if errX == nil && errY == nil {
-			if numberX != numberY {
-				return cmp.Compare(numberX, numberY), true
-			}
-		} else if x[i] != y[i] {
-			// Among words, only alpha, beta and rc have an agreed order.
-			rankX, rankY := stageRank(x[i]), stageRank(y[i])
-			return cmp.Compare(rankX, rankY), rankX > 0 && rankY > 0
+		if !sameToken(x[i], y[i]) {
+			return compareTokens(x[i], y[i])
 		}
 	}
 
 	// The longer suffix is newer if it adds only numbers, as rc.1 does to rc.
 	extra := slices.Concat(x[common:], y[common:])
 	return cmp.Compare(len(x), len(y)), len(extra) > 0 && isNumber(strings.Join(extra, ""))
+}
+
+// sameToken reports whether two tokens of a suffix are the same word, or the same number apart from leading zeros.
+func sameToken(x, y string) bool {
+	if order, ok := compareNumberTokens(x, y); ok {
+		return order == 0
+	}
+	return x == y
+}
+
+// compareTokens orders two different tokens of a suffix. order means nothing unless ok.
+func compareTokens(x, y string) (order int, ok bool) {
+	if order, ok := compareNumberTokens(x, y); ok {
+		return order, true
+	}
+
+	// Among words, only alpha, beta and rc have an agreed order.
+	rankX := stageRank(x)
+	rankY := stageRank(y)
+	return cmp.Compare(rankX, rankY), rankX > 0 && rankY > 0
+}
+
+// compareNumberTokens orders two tokens by their values. ok is false unless both are numbers.
+func compareNumberTokens(x, y string) (order int, ok bool) {
+	numberX, errX := strconv.ParseUint(x, 10, 64)
+	numberY, errY := strconv.ParseUint(y, 10, 64)
+	return cmp.Compare(numberX, numberY), errX == nil && errY == nil
 }

@@ -68,14 +68,9 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 			maybeApplied = true
 		}
 
-		switch {
-		case result.status == outcomeReply:
-			return result.reply, nil
-		case result.status == outcomeError:
-			return nil, &FSMError{string(result.reply)}
-		case result.status != outcomeStale || len(result.reply) != 8: // a stale outcome carries a log index
-			return nil, fmt.Errorf("raftnode: apply: an answer of a kind that this binary does not know (%d)",
-				result.status)
+		isStale := result.status == outcomeStale && len(result.reply) == 8 // such an outcome carries a log index
+		if !isStale {
+			return result.forCaller()
 		}
 
 		// The command was refused as stale: the state machine has forgotten some of the IDs after appliedBefore, so it
@@ -87,6 +82,18 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 		// No earlier attempt can have been applied, so this member is merely far behind. Retry with the index of the
 		// refusal, which precedes any later entry.
 		appliedBefore = binary.BigEndian.Uint64(result.reply)
+	}
+}
+
+// forCaller converts the final outcome of a command to the results of [Node.Apply].
+func (o outcome) forCaller() ([]byte, error) {
+	switch o.status {
+	case outcomeReply:
+		return o.reply, nil
+	case outcomeError:
+		return nil, &FSMError{string(o.reply)}
+	default:
+		return nil, fmt.Errorf("raftnode: apply: an answer of a kind that this binary does not know (%d)", o.status)
 	}
 }
 

@@ -40,60 +40,67 @@ func (n *Node) Close(ctx context.Context) error {
 
 // shutdown closes whatever Open has opened so far.
 func (n *Node) shutdown(ctx context.Context) error {
-	var errs []error
-	// await runs stop, and reports whether it returned before ctx was done. It adds any failure to errs.
-	await := func(what string, stop func() error) bool {
-		done := make(chan error, 1)
-		go func() { done <- stop() }()
-		select {
-		case err := <-done:
-			if err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", what, err))
-			}
-			return true
-		case <-ctx.Done():
-			errs = append(errs, fmt.Errorf("%s: has not stopped: %w", what, context.Cause(ctx)))
-			return false
-		}
-	}
-
-	if err := n.port.stop(ctx); err != nil {
-		errs = append(errs, fmt.Errorf("stop accepting: %w", err))
-	}
+	var errs stopErrors
+	errs.add("stop accepting", n.port.stop(ctx))
 
 	// Begin raft's shutdown before closing its connections, so that it neither dials again nor waits for an
 	// unresponsive member.
-	var waitForRaft func() error // nil if raft was never started
+	var raftShutdown raft.Future // nil if raft was never started
 	if n.raft != nil {
 		n.flushPending(ctx)
-		waitForRaft = n.raft.Shutdown().Error
+		raftShutdown = n.raft.Shutdown()
 	}
 	n.port.closeConns()
 	n.caller.close()
 	if n.peers != nil {
-		if err := n.peers.Close(); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			errs = append(errs, fmt.Errorf("peers: %w", err))
+		if err := n.peers.Close(); !errors.Is(err, http.ErrServerClosed) {
+			errs.add("peers", err)
 		}
 		n.client.CloseIdleConnections()
 	}
 
 	// Wait for raft, and then for the goroutines that serve the connections.
-	raftRunning := false
-	if waitForRaft != nil {
-		raftRunning = !await("raft", waitForRaft)
+	raftStopped := true
+	if raftShutdown != nil {
+		raftStopped = errs.await(ctx, "raft", raftShutdown.Error)
 	}
 	if n.transport != nil {
 		n.transport.CloseStreams()
 		n.transport.Close()
 	}
 	n.port.tasks.close()
-	await("connections", func() error { return n.port.tasks.wait(ctx) })
+	errs.await(ctx, "connections", func() error { return n.port.tasks.wait(ctx) })
 
 	// The store may be closed only if raft has stopped using it.
-	if n.store != nil && !raftRunning {
-		await("store", n.store.Close)
+	if n.store != nil && raftStopped {
+		errs.await(ctx, "store", n.store.Close)
 	}
 	return errors.Join(errs...)
+}
+
+// stopErrors collects the failures of a shutdown, which continues after each of them.
+type stopErrors []error
+
+// add records err as a failure of the named part, unless err is nil.
+func (e *stopErrors) add(part string, err error) {
+	if err != nil {
+		*e = append(*e, fmt.Errorf("%s: %w", part, err))
+	}
+}
+
+// await runs stop, and reports whether it returned before ctx was done. It records an error or a timeout as a failure
+// of the named part.
+func (e *stopErrors) await(ctx context.Context, part string, stop func() error) (returned bool) {
+	done := make(chan error, 1)
+	go func() { done <- stop() }()
+	select {
+	case err := <-done:
+		e.add(part, err)
+		return true
+	case <-ctx.Done():
+		e.add(part+": has not stopped", context.Cause(ctx))
+		return false
+	}
 }
 
 // flushPending lets a leader apply its pending commands, for at most finishTimeout. At shutdown, raft never answers

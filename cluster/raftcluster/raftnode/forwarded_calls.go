@@ -32,21 +32,11 @@ func (n *Node) answerCalls(c *conn) {
 		return
 	}
 	for {
-		// Wait for the next call, and read it.
-		if err := <-peeked; err != nil {
+		if err := <-peeked; err != nil { // waits for the first byte of the next call
 			return
 		}
-		c.SetReadDeadline(time.Now().Add(frameTime))
-		kind, body, err := readFrame(reader)
-		if err != nil {
-			n.log.Warn("call was interrupted", "member", c.id, "error", err)
-			return
-		}
-		c.SetReadDeadline(time.Time{})
-
-		// A member may have been removed since it connected.
-		if err := n.authorise(c.id); err != nil {
-			n.port.logRefusal(c, err)
+		kind, body, ok := n.readAuthorisedCall(c, reader)
+		if !ok {
 			return
 		}
 
@@ -59,15 +49,39 @@ func (n *Node) answerCalls(c *conn) {
 		answer := n.answer(ctx, kind, body)
 		cancel()
 
-		if len(answer.body) > maxFrame {
-			answer = failed(fmt.Errorf("raftnode: the reply of %s: %d bytes: %w", n.c.ID, len(answer.body), errFrame))
-		}
-		c.SetWriteDeadline(time.Now().Add(frameTime))
-		if err := writeFrame(c, answer.status, answer.body); err != nil {
+		if err := n.writeAnswer(c, answer); err != nil {
 			return
 		}
 		c.SetReadDeadline(time.Now().Add(2 * idleTime))
 	}
+}
+
+// readAuthorisedCall reads one call from reader, the buffered input of c. If the call is incomplete or the caller is no
+// longer a member, it logs that and returns false.
+func (n *Node) readAuthorisedCall(c *conn, reader *bufio.Reader) (kind byte, body []byte, ok bool) {
+	c.SetReadDeadline(time.Now().Add(frameTime))
+	kind, body, err := readFrame(reader)
+	if err != nil {
+		n.log.Warn("call was interrupted", "member", c.id, "error", err)
+		return 0, nil, false
+	}
+	c.SetReadDeadline(time.Time{})
+
+	// A member may have been removed since it connected.
+	if err := n.authorise(c.id); err != nil {
+		n.port.logRefusal(c, err)
+		return 0, nil, false
+	}
+	return kind, body, true
+}
+
+// writeAnswer sends answer on c, or a failure in its place if it is too large for a frame.
+func (n *Node) writeAnswer(c *conn, answer reply) error {
+	if len(answer.body) > maxFrame {
+		answer = failed(fmt.Errorf("raftnode: the reply of %s: %d bytes: %w", n.c.ID, len(answer.body), errFrame))
+	}
+	c.SetWriteDeadline(time.Now().Add(frameTime))
+	return writeFrame(c, answer.status, answer.body)
 }
 
 // answer serves one call on the local member: a request for its raftcluster.Member, an application command to commit,

@@ -14,39 +14,56 @@ import (
 // A listener from (*restart.Sockets).Listen also works, but stops accepting while clients are drained. Members that
 // connect then have to wait, and the drain waits for them. The listener from this function accepts until Close.
 func Listen(ctx context.Context, file func(name string, open func() (*os.File, error)) (*os.File, error), name, addr string) (net.Listener, error) {
-	// The loop runs a second time only to replace an inherited socket.
-	for replaced := false; ; replaced = true {
-		// file calls the function that it is given only if no socket was inherited.
-		inherited := true
-		f, err := file(name, func() (*os.File, error) {
-			inherited = false
-			var lc net.ListenConfig
-			l, err := lc.Listen(ctx, "tcp", addr)
-			if err != nil {
-				return nil, err
-			}
-			defer l.Close()
-			return l.(*net.TCPListener).File()
-		})
-		if err != nil {
-			return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
-		}
-
-		// The listener gets a duplicate of the descriptor. f stays open, for the next process to inherit.
-		l, err := net.FileListener(f)
-		if err != nil {
-			f.Close()
-			return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
-		}
-		mustReplace := inherited && !replaced && differs(l.Addr(), addr)
-		if !mustReplace {
-			return l, nil
-		}
-
-		// The inherited socket is bound to another address. Close it, and ask once more.
-		l.Close()
-		f.Close()
+	s, err := inheritOrListen(ctx, file, name, addr)
+	if err != nil {
+		return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
 	}
+
+	if s.inherited && differs(s.listener.Addr(), addr) {
+		// The inherited socket is bound to another address. Close it, and ask once more.
+		s.listener.Close()
+		s.file.Close()
+		s, err = inheritOrListen(ctx, file, name, addr)
+		if err != nil {
+			return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
+		}
+	}
+	return s.listener, nil
+}
+
+// A keptSocket is a listening socket that survives a restart.
+type keptSocket struct {
+	file      *os.File     // stays open, for the next process to inherit
+	listener  net.Listener // has a duplicate of the descriptor
+	inherited bool         // from the previous process
+}
+
+// inheritOrListen returns the socket that was inherited under name, or else a new one that listens on addr. file is the
+// File method of the process's restart.Sockets.
+func inheritOrListen(ctx context.Context, file func(string, func() (*os.File, error)) (*os.File, error),
+	name, addr string) (keptSocket, error) {
+	// file calls the function that it is given only if no socket was inherited.
+	inherited := true
+	f, err := file(name, func() (*os.File, error) {
+		inherited = false
+		var lc net.ListenConfig
+		l, err := lc.Listen(ctx, "tcp", addr)
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close()
+		return l.(*net.TCPListener).File()
+	})
+	if err != nil {
+		return keptSocket{}, err
+	}
+
+	l, err := net.FileListener(f)
+	if err != nil {
+		f.Close()
+		return keptSocket{}, err
+	}
+	return keptSocket{file: f, listener: l, inherited: inherited}, nil
 }
 
 // differs reports whether the configured address addr is known to differ from that of an inherited socket, which must
