@@ -177,11 +177,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 		ctx = r.guardData(ctx, v)
 	}
 
-	r.check(ctx, current)
-	if r.failure == nil && current.Installed {
-		r.fail(ctx, current, r.checkUnchanged(ctx, current.Turn.Digest))
-	}
-	if r.failure != nil || r.departure.Lease().Expired() {
+	if !r.mayStillRestart(ctx, current) {
 		r.Undrain()
 		return nil
 	}
@@ -194,22 +190,9 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 		defer barrier.Take()
 	}
 
-	standby, giveUp := context.WithCancel(ctx)
-	defer giveUp()
 	began := time.Now()
-	if r.c.App.Restart.ConfirmTimeout > 0 {
-		// This process stands by during the hand-over. If the successor has neither taken over nor exited in time,
-		// giveUp stops it.
-		patience := current.Turn.Confirm + current.Rules.RestartLease/2
-		timer := time.AfterFunc(patience, func() {
-			select {
-			case <-r.c.Retired: // the successor has taken over
-			default:
-				giveUp()
-			}
-		})
-		defer timer.Stop()
-	}
+	standby, endStandby := r.standbyContext(ctx, current)
+	defer endStandby()
 
 	// In a bake time, failures after this restart must not count against the release, unless it is already failing.
 	undoExcuse := func() {}
@@ -231,6 +214,38 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)
 }
 
+// mayStillRestart repeats the checks just before the restart current, and reports whether they pass and the permission
+// is still valid. A failed check sets r.failure.
+func (r *Restarter) mayStillRestart(ctx context.Context, current *tracking.Restart) bool {
+	r.check(ctx, current)
+	if r.failure == nil && current.Installed {
+		r.fail(ctx, current, r.checkUnchanged(ctx, current.Turn.Digest))
+	}
+	return r.failure == nil && !r.departure.Lease().Expired()
+}
+
+// standbyContext returns the context for the restart method in the restart current. In a hand-over, it is canceled if
+// the successor has not taken over in time, which stops the successor. The caller must call end.
+func (r *Restarter) standbyContext(ctx context.Context, current *tracking.Restart) (_ context.Context, end func()) {
+	standby, giveUp := context.WithCancel(ctx)
+	if r.c.App.Restart.ConfirmTimeout <= 0 { // this process does not stand by
+		return standby, giveUp
+	}
+
+	patience := current.Turn.Confirm + current.Rules.RestartLease/2
+	timer := time.AfterFunc(patience, func() {
+		select {
+		case <-r.c.Retired: // the successor has taken over
+		default:
+			giveUp()
+		}
+	})
+	return standby, func() {
+		timer.Stop()
+		giveUp()
+	}
+}
+
 // describeFailure returns the status entry for this member's restart in v, which has failed with err after elapsed. It
 // includes the last report of the new process.
 func (r *Restarter) describeFailure(ctx context.Context, v *decide.View, err error,
@@ -241,21 +256,30 @@ func (r *Restarter) describeFailure(ctx context.Context, v *decide.View, err err
 		cause = fmt.Sprintf(": the new process did not stay ready within %v", ownTurn.Confirm)
 	}
 
-	var lastReport string
-	if run, err := r.c.Record.Run(ctx); err == nil && run.Restart.InProgress() {
-		latestTurn := cmp.Or(run.Restart.Turn, ownTurn)
-		if latestTurn.Waiting != nil {
-			lastReport = "; last report: " + latestTurn.Waiting.Message
-			if run.Restart.Wish == tracking.Cancel { // the new process exited because of the cancellation, not a fault
-				cause = ""
-			}
-		}
+	lastReport, cancelled := r.lastReportOfSuccessor(ctx, ownTurn)
+	if cancelled { // the new process exited because of the cancellation, not a fault
+		cause = ""
 	}
 
 	failure := r.waiting(reasons.RestartFailed, "keeps its old process and settings"+cause,
 		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
 	failure.Message += lastReport
 	return failure
+}
+
+// lastReportOfSuccessor rereads the record, and returns a clause that quotes the last report of the process started in
+// ownTurn, and whether the restart was cancelled. Both results are zero if there is no such report.
+func (r *Restarter) lastReportOfSuccessor(ctx context.Context, ownTurn *tracking.Turn) (clause string, cancelled bool) {
+	run, err := r.c.Record.Run(ctx)
+	if err != nil || !run.Restart.InProgress() {
+		return "", false
+	}
+
+	report := cmp.Or(run.Restart.Turn, ownTurn).Waiting
+	if report == nil {
+		return "", false
+	}
+	return "; last report: " + report.Message, run.Restart.Wish == tracking.Cancel
 }
 
 // withdraw drains this process and shuts it down, so that its predecessor takes over again.

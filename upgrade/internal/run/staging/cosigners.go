@@ -39,15 +39,22 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 func (t Trust) recordSignatures(head archive.Head) error {
 	binary := t.listedBinary(head)
 	stored := t.Journal.Now()
-	claimed := head.Signers()              // the keys that head names, whether or not this binary trusts them
-	recorded := stored.SignedBy(binary)    // the keys in the journal; none unless the binary was installed here
-	verified := t.signersOf(binary, &head) // the keys in claimed whose signatures this binary can verify
-
-	isInstalled := len(recorded) > 0 && containsAll(claimed, recorded)
-	if !isInstalled || containsAll(recorded, claimed) { // head is not of an installed binary, or names no new key
-		return nil
+	recorded := stored.SignedBy(binary)
+	if len(recorded) == 0 {
+		return nil // the binary was not installed here
 	}
-	if containsAll(recorded, verified) && stored.SignedHead(binary) != nil { // no new key verifies, and a head is saved
+
+	claimed := head.Signers() // whether or not this binary trusts those keys
+	if !containsAll(claimed, recorded) {
+		return nil // head is not of the release that was installed
+	}
+	if containsAll(recorded, claimed) {
+		return nil // head names no new key
+	}
+
+	// If none of the new keys can be verified yet, there is only head to save, and one saved head is enough.
+	verified := t.signersOf(binary, &head)
+	if containsAll(recorded, verified) && stored.SignedHead(binary) != nil {
 		return nil
 	}
 

@@ -86,38 +86,44 @@ func (s *Stager) sweep(ctx context.Context) error {
 // referenced returns the stored files that a cleanup must keep for the run r: its archive, and the files unpacked from
 // it. It returns nil if they cannot be determined now, and the caller then deletes nothing.
 func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Digest]bool, error) {
-	keep := map[archive.Digest]bool{}
 	if r.Archive.Digest == "" {
 		s.setVerified(archive.Verified{}) // forget the cached release, since the caller deletes all files
-		return keep, nil
+		return map[archive.Digest]bool{}, nil
 	}
-	digest := archive.Digest(r.Archive.Digest)
-	keep[digest] = true
 
 	// Only a verified release lists its unpacked files, so use the cached one if it belongs to r.
-	release := s.Verified()
-	if !isReleaseOf(&r, release) {
-		// Forget the cached release. The caller is about to delete its files, so if that release is staged again, it
-		// has to be unpacked again.
-		s.setVerified(archive.Verified{})
-
-		var err error
-		release, _, err = s.writerFor(&r).verify(ctx, digest)
-		ended := r.Status == tracking.Finished || r.Status == tracking.Failed
-		switch {
-		case ctx.Err() != nil:
-			return nil, context.Cause(ctx)
-		case err != nil && ended: // the run installs nothing any more, so only the archive is kept
-			return keep, nil
-		case err != nil: // the unpacked files are unknown, and may still be needed
-			return nil, nil
-		}
+	digest := archive.Digest(r.Archive.Digest)
+	if cached := s.Verified(); isReleaseOf(&r, cached) {
+		return archiveAndBlobs(digest, cached), nil
 	}
 
+	// Forget the cached release. The caller is about to delete its files, so if that release is staged again, it has to
+	// be unpacked again.
+	s.setVerified(archive.Verified{})
+
+	release, _, err := s.writerFor(&r).verify(ctx, digest)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if err == nil {
+		return archiveAndBlobs(digest, release), nil
+	}
+
+	// The unpacked files are unknown. They may still be needed, unless the run has ended.
+	if r.Status == tracking.Finished || r.Status == tracking.Failed {
+		return map[archive.Digest]bool{digest: true}, nil
+	}
+	return nil, nil
+}
+
+// archiveAndBlobs returns the set of stored files that make up release: its archive, which has the given digest, and
+// the files unpacked from it.
+func archiveAndBlobs(digest archive.Digest, release archive.Verified) map[archive.Digest]bool {
+	files := map[archive.Digest]bool{digest: true}
 	for _, blob := range release.Release().Blobs() {
-		keep[blob] = true
+		files[blob] = true
 	}
-	return keep, nil
+	return files
 }
 
 // clear frees space by deleting all blobs except keep from the store, and reports whether it deleted any. The caller

@@ -33,23 +33,30 @@ func (s *Stager) fetchShared(ctx context.Context, r *tracking.Run) error {
 			return err
 		}
 
-		diskFull := asNoSpace(err) != nil
-		if diskFull {
-			text := "cannot store the archive: " + err.Error()
-			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: text})
-		} else if time.Since(began) > 10*time.Second {
-			text := "cannot fetch the archive: " + err.Error()
-			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: text})
-		}
+		s.reportSharedFailure(r, err, time.Since(began))
 
+		// If the disk is full although the archive seemed to fit, the cause may be a quota, which no check can see.
 		delay := backoff.Delay(attempt, 100*time.Millisecond, 10*time.Second)
-		if diskFull && seemedToFit { // the cause may be a quota, which no check can see
+		if seemedToFit && asNoSpace(err) != nil {
 			delay = peer.DiskFullDelay(failedWrites)
 			failedWrites++
 		}
 		if err := wait.For(ctx, delay); err != nil {
 			return err
 		}
+	}
+}
+
+// reportSharedFailure adds err, a failure to fetch the archive of r from the shared storage, to this member's report.
+// Lack of space is reported at once, and any other failure only when it has lasted for a while.
+func (s *Stager) reportSharedFailure(r *tracking.Run, err error, lasted time.Duration) {
+	switch {
+	case asNoSpace(err) != nil:
+		text := "cannot store the archive: " + err.Error()
+		s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: text})
+	case lasted > 10*time.Second:
+		text := "cannot fetch the archive: " + err.Error()
+		s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: text})
 	}
 }
 
@@ -74,21 +81,8 @@ func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, 
 	}
 	s.pinned.Store(true)
 
-	// Fetch the archive only if the store has no intact copy.
 	writer := storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), allowOlder: s.c.Trust.liftsFloor(&r)}
-	digest := archive.Digest(want.Digest)
-	release, _, err := writer.verify(ctx, digest)
-	missing := errors.Is(err, fs.ErrNotExist)
-	corrupt := err != nil && !missing && s.isCorrupt(ctx, digest)
-	if missing || corrupt {
-		if err := writer.ensureSpace(ctx, nil, want.Size, 1); err != nil {
-			return release, fmt.Errorf("get its archive: %w", err)
-		}
-		if err := writer.copyShared(ctx, want); err != nil {
-			return release, fmt.Errorf("get its archive: %w", err)
-		}
-		release, _, err = writer.verify(ctx, digest)
-	}
+	release, err := writer.verifyOrCopyShared(ctx, want)
 	if err != nil {
 		return release, err
 	}
@@ -97,6 +91,29 @@ func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, 
 		return archive.Verified{}, fmt.Errorf("the record lists the archive of %s for this version", got)
 	}
 	return release, nil
+}
+
+// verifyOrCopyShared verifies the archive want. If the store has no intact copy, it copies one from the fleet's shared
+// storage, and verifies that.
+func (w storeWriter) verifyOrCopyShared(ctx context.Context, want tracking.Archive) (archive.Verified, error) {
+	digest := archive.Digest(want.Digest)
+	release, _, err := w.verify(ctx, digest)
+	if err == nil {
+		return release, nil
+	}
+	needsCopy := errors.Is(err, fs.ErrNotExist) || w.stager.isCorrupt(ctx, digest)
+	if !needsCopy {
+		return release, err
+	}
+
+	if err := w.ensureSpace(ctx, nil, want.Size, 1); err != nil {
+		return release, fmt.Errorf("get its archive: %w", err)
+	}
+	if err := w.copyShared(ctx, want); err != nil {
+		return release, fmt.Errorf("get its archive: %w", err)
+	}
+	release, _, err = w.verify(ctx, digest)
+	return release, err
 }
 
 // Unpin resumes the deletion of unneeded archives, which Obtain suspended to protect the release that it fetched.

@@ -71,48 +71,73 @@ func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.L
 // never hold the release. An error may be temporary.
 func (s *Stager) handleUnverified(ctx context.Context, v *decide.View, run *tracking.Run, need archive.Unpacking,
 	cause error) (rejected *tracking.Lack, err error) {
-	digest := archive.Digest(run.Archive.Digest)
+	remedy := s.diagnoseUnverified(ctx, v, run, cause)
+	if ctx.Err() != nil {
+		return nil, cause
+	}
+
+	switch remedy {
+	case remedyFetch:
+		return s.fetchOrReject(ctx, run), nil
+	case remedyAwaitSpace:
+		full := asNoSpace(cause)
+		s.setLack(tracking.Lack{Run: run.ID, Reason: full.Reason, Text: "cannot unpack the archive: " + full.Message})
+		s.startTask(ctx, run, func(ctx context.Context) { s.writerFor(run).awaitSpace(ctx, need) })
+		return nil, nil
+	case remedyDeleteCopy:
+		if err := s.c.Archives.Delete(ctx, archive.Digest(run.Archive.Digest)); err != nil {
+			return nil, fmt.Errorf("upgrade: remove a damaged archive: %w", err)
+		}
+		return nil, nil // the next call fetches it
+	case remedyReject:
+		return rejection(run, cause), nil
+	default:
+		reason := refuseUpload(cause).Reason
+		s.setLack(tracking.Lack{Run: run.ID, Reason: reason, Text: "cannot unpack the archive: " + cause.Error()})
+		return nil, fmt.Errorf("upgrade: get the release: %w", cause)
+	}
+}
+
+// An archiveRemedy is what a member does about an archive that has failed verification.
+type archiveRemedy int
+
+const (
+	remedyRetry      archiveRemedy = iota // the error may be temporary
+	remedyFetch                           // the archive is missing, and can be fetched
+	remedyAwaitSpace                      // its files do not fit on the disk
+	remedyDeleteCopy                      // this member's copy is damaged, and can be fetched again
+	remedyReject                          // this member can never hold the release
+)
+
+// diagnoseUnverified chooses the remedy for an archive of run whose verification has failed with cause, and notes a
+// missing or corrupt copy in this member's progress.
+func (s *Stager) diagnoseUnverified(ctx context.Context, v *decide.View, run *tracking.Run, cause error) archiveRemedy {
 	missing := errors.Is(cause, fs.ErrNotExist)
 	invalid := errors.As(cause, new(*archive.Error)) || errors.Is(cause, archive.ErrDigest)
 	fetchable := !v.Standalone() || v.Fleet
-	corrupt := invalid && fetchable && s.isCorrupt(ctx, digest) // this member's copy is damaged, not the release
+	damagedCopy := invalid && fetchable && s.isCorrupt(ctx, archive.Digest(run.Archive.Digest))
 
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.sweptFor = "" // sweep again: the record may have changed, and no longer reference the unpacked files
 	state := s.progressOf(run.ID)
 	if missing {
 		state.lost = true
-	} else if corrupt {
+	} else if damagedCopy {
 		state.corrupt++
 	}
-	refetch := corrupt && state.corrupt < maxCorrupt
-	s.mu.Unlock()
 
-	if ctx.Err() != nil {
-		return nil, cause
+	switch {
+	case missing && fetchable:
+		return remedyFetch
+	case asNoSpace(cause) != nil:
+		return remedyAwaitSpace
+	case damagedCopy && state.corrupt < maxCorrupt:
+		return remedyDeleteCopy
+	case missing || invalid:
+		return remedyReject
 	}
-	if missing && fetchable {
-		return s.fetchOrReject(ctx, run), nil
-	}
-	if full := asNoSpace(cause); full != nil {
-		s.setLack(tracking.Lack{Run: run.ID, Reason: full.Reason, Text: "cannot unpack the archive: " + full.Message})
-		s.startTask(ctx, run, func(ctx context.Context) { s.writerFor(run).awaitSpace(ctx, need) })
-		return nil, nil
-	}
-	if refetch {
-		if err := s.c.Archives.Delete(ctx, digest); err != nil {
-			return nil, fmt.Errorf("upgrade: remove a damaged archive: %w", err)
-		}
-		return nil, nil // the next call fetches it
-	}
-	if invalid || missing {
-		return rejection(run, cause), nil
-	}
-
-	// Any other error may be temporary.
-	reason := refuseUpload(cause).Reason
-	s.setLack(tracking.Lack{Run: run.ID, Reason: reason, Text: "cannot unpack the archive: " + cause.Error()})
-	return nil, fmt.Errorf("upgrade: get the release: %w", cause)
+	return remedyRetry
 }
 
 // fetchOrReject starts fetching the archive of run, or returns a rejection if it is too large for this member.

@@ -59,29 +59,39 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 
 // nextRollback returns the journal entry for the binary that the rollback of v restores.
 func (t *Turn) nextRollback(v *decide.View, analysis journal.Analysis) journal.Rollback {
-	run := &v.Run
-	saved := t.journal()
-	running := archive.Digest(v.Local.Digest)
+	next := journal.Rollback{
+		Run:      v.Run.Chain(),
+		From:     archive.Digest(v.Local.Digest),
+		Analysis: analysis,
+		NoReturn: reversal.Decide(t.obstaclesToReturn(v), reversal.AfterRollback).Reason,
+	}
 
-	// Decide now whether the member may return to the running binary if the restored one fails. Each fact that is true
-	// forbids the return. Only an operator's rollback that undoes no earlier rollback may be reversed at all.
-	failedBefore := slices.ContainsFunc(saved.Failed, func(f journal.FailedBinary) bool { return f.Program == running })
-	alarmedHere := saved.Bake.Alarm != "" || saved.Bake.Crashing
-	damaged := v.Local.Standing.Damaged != ""
-	mayReturn := reversal.Decide(reversal.Facts{
-		reversal.Disabled:     !decide.OperatorLeaves(run, v.Local.Version),
-		reversal.Withdrawn:    t.c.Checker.withdrawn(v.Local.Version),
-		reversal.Failed:       failedBefore || run.Troubled == run.ID,
-		reversal.Alarmed:      decide.Alarmed(run, v.Local.Version) || alarmedHere || damaged,
-		reversal.DataRestored: run.Rules.RestoreData,
-	}, reversal.AfterRollback)
-
-	next := journal.Rollback{Run: run.Chain(), From: running, Analysis: analysis, NoReturn: mayReturn.Reason}
-	if v.ComparesReplicas() && !damaged && analysis.ID != "" {
+	intact := v.Local.Standing.Damaged == ""
+	if v.ComparesReplicas() && intact && analysis.ID != "" {
 		next.Compares = true
 		next.Results = t.Integrity.ResultsForRollback()
 	}
 	return next
+}
+
+// obstaclesToReturn returns the facts that forbid this member to return to the running binary, should the one that the
+// rollback of v restores fail.
+func (t *Turn) obstaclesToReturn(v *decide.View) reversal.Facts {
+	run := &v.Run
+	saved := t.journal()
+
+	running := archive.Digest(v.Local.Digest)
+	failedHere := slices.ContainsFunc(saved.Failed, func(f journal.FailedBinary) bool { return f.Program == running })
+	alarmedHere := saved.Bake.Alarm != "" || saved.Bake.Crashing || v.Local.Standing.Damaged != ""
+
+	return reversal.Facts{
+		// Only an operator's rollback that undoes no earlier rollback may be reversed at all.
+		reversal.Disabled:     !decide.OperatorLeaves(run, v.Local.Version),
+		reversal.Withdrawn:    t.c.Checker.withdrawn(v.Local.Version),
+		reversal.Failed:       failedHere || run.Troubled == run.ID,
+		reversal.Alarmed:      alarmedHere || decide.Alarmed(run, v.Local.Version),
+		reversal.DataRestored: run.Rules.RestoreData,
+	}
 }
 
 // updateBaseline saves the old binary's traffic statistics again if requests have begun to fail during the drain. The

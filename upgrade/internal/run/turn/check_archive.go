@@ -46,13 +46,21 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, 
 		return tracking.Checked{}, nil
 	}
 
-	// Run the same checks as for a rollback to the previous binary.
+	return c.checkMachineForArchive(ctx, run, release, target.Version, skip)
+}
+
+// checkMachineForArchive runs the same checks on release, the fetched archive of the version to, as a rollback to the
+// previous binary runs on that binary.
+func (c *Checker) checkMachineForArchive(ctx context.Context, run *tracking.Run, release archive.Verified, to string,
+	skip []string) (tracking.Checked, *api.Refusal) {
 	machine := c.machineFor(ctx, release, skip)
 	machine.Withdrawn = nil
 	machine.Rollback = true
 	result, checks := c.checkRelease(ctx, machine, run.ID, release)
 	result.FromArchive = true
-	result.Version = cmp.Or(result.Version, target.Version)
+	result.Version = cmp.Or(result.Version, to)
+
+	var refusal *api.Refusal
 	if errors.As(precheck.Refuse(checks), &refusal) {
 		refusal.Reason = reasons.NoPrevious // the others roll back without this member
 	}

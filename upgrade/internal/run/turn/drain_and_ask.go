@@ -158,20 +158,20 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 // recordFailedDrain records another attempt in this member's turn after the drain has failed with cause, or fails the
 // turn after decide.MaxAttempts.
 func (t *Turn) recordFailedDrain(ctx context.Context, v *decide.View, cause error) error {
-	// Waiting for a long request does not use up an attempt.
-	usesAttempt := !errors.Is(cause, socketcontrol.ErrWaitFirst)
-	if usesAttempt && v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
+	if errors.Is(cause, socketcontrol.ErrWaitFirst) { // waiting for a long request does not use up an attempt
+		return t.returnToPrepared(ctx, v, "keeps serving until a long request has finished", 0)
+	}
+	if v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
 		return t.fail(ctx, v, reasons.DrainFailed, "could not drain its clients: "+cause.Error())
 	}
+	return t.returnToPrepared(ctx, v, "clients did not finish, retrying: "+cause.Error(), 1)
+}
 
-	text := "keeps serving until a long request has finished"
-	if usesAttempt {
-		text = "clients did not finish, retrying: " + cause.Error()
-	}
+// returnToPrepared withdraws this member's request to restart, and adds usedAttempts to the attempts of its turn. text
+// is the line for the run's event log.
+func (t *Turn) returnToPrepared(ctx context.Context, v *decide.View, text string, usedAttempts int) error {
 	withdrawRequest := func(own *tracking.Turn) {
-		if usesAttempt {
-			own.Attempt++
-		}
+		own.Attempt += usedAttempts
 		own.Asked = ""
 		own.Answer = ""
 	}

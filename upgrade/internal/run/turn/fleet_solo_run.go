@@ -32,46 +32,56 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		t.restarting.Store(solo.Restarting())
 	}()
 
-	// Write the run, and then take its steps. Each pass begins with the error of the write or step before it.
+	// Write the run, and then take its steps. A conflict only means that the record must be read again.
 	err := solo.Record.Swap(ctx, decide.View{}, s.Run)
-	for ctx.Err() == nil {
-		// A conflict only means that the record must be read again.
-		if err != nil && !errors.Is(err, tracking.ErrConflict) {
-			break
+	for ctx.Err() == nil && (err == nil || errors.Is(err, tracking.ErrConflict)) {
+		v, readErr := solo.Record.ReadAll(ctx)
+		if readErr != nil {
+			return unlessShuttingDown(ctx, readErr)
 		}
-		var v decide.View
-		v, err = solo.Record.ReadAll(ctx)
-		if err != nil {
-			break
+		if why := s.whyEnded(&v.Run, shared.Local.Version); why != nil {
+			return why
 		}
 
-		// A turn that succeeds ends in a restart, so this process never sees its run end well.
-		switch v.Run.Status {
-		case tracking.Failed:
-			return errors.New(v.Run.LastState)
-		case tracking.Finished:
-			return fmt.Errorf("its binary is already that of %s, but reports version %s",
-				s.Run.Archive.Version, shared.Local.Version)
-		}
-
-		v.Now = time.Now().UTC()
-		v.Local.Digest = shared.Local.Digest
-		v.Local.VerifiedSums = s.Run.Archive.Sums
-		solo.Observe(&v)
-		step := decide.Next(v)
-
+		step := solo.nextSoloStep(&v, s, shared.Local.Digest)
 		aboutToDrain := step.Do == decide.ActRequestRestart && !v.Local.Drained
 		if aboutToDrain && t.AskBusy(ctx, &shared) {
 			return nil
 		}
 		err = solo.doOrWait(ctx, &v, step)
 	}
+	return unlessShuttingDown(ctx, err)
+}
 
+// unlessShuttingDown returns err, or nil if ctx is done. A *FatalError is returned even then.
+func unlessShuttingDown(ctx context.Context, err error) error {
 	fatal := errors.As(err, new(*FatalError))
 	if ctx.Err() != nil && !fatal {
-		return nil // shutting down
+		return nil
 	}
 	return err
+}
+
+// whyEnded returns why run, the current state of s.Run, has ended, or nil if it has not. Every end is an error, because
+// a turn that succeeds restarts this process first. running is the version that this process reports.
+func (s Solo) whyEnded(run *tracking.Run, running string) error {
+	switch run.Status {
+	case tracking.Failed:
+		return errors.New(run.LastState)
+	case tracking.Finished:
+		return fmt.Errorf("its binary is already that of %s, but reports version %s", s.Run.Archive.Version, running)
+	}
+	return nil
+}
+
+// nextSoloStep adds the local state to v, a view of the private record of s, and returns the step to take. digest is
+// that of the running binary.
+func (t *Turn) nextSoloStep(v *decide.View, s Solo, digest string) decide.Step {
+	v.Now = time.Now().UTC()
+	v.Local.Digest = digest
+	v.Local.VerifiedSums = s.Run.Archive.Sums
+	t.Observe(v)
+	return decide.Next(*v)
 }
 
 // newSoloTurn returns a Turn like t that installs the release of s, and has its own record and check results.

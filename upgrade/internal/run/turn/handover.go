@@ -55,6 +55,13 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 		return t.restartByExec(ctx, cause)
 	}
 
+	return t.rollBackHandOver(ctx, cause, &saved)
+}
+
+// rollBackHandOver restores the running binary at its path, after the new process of a hand-over has failed with cause.
+// This process then serves on if it can, and otherwise restarts by exec. saved is the journal as the new process left
+// it. On success the result is tracking.ErrConflict, so that the loop rereads the record.
+func (t *Turn) rollBackHandOver(ctx context.Context, cause error, saved *journal.Journal) error {
 	// This process cannot serve if it failed to reacquire what it had released for the next one.
 	canServe := !errors.Is(cause, restart.ErrNotReacquired)
 	if err := t.Started.CheckRestorable(ctx); err != nil {

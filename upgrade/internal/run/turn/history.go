@@ -24,15 +24,8 @@ func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
 		return
 	}
 
-	// Wait while the run in which the rollback happened may still report it. That is so while the run is working, and
-	// also for a finished rollback run that is about to fail: the restored binary has failed here, this member has
-	// returned to the binary that it had left, and the run does not tolerate that.
 	inRun := run.ID == local.Run
-	tolerated := slices.ContainsFunc(run.Wave.Failed, func(f tracking.Failure) bool { return f.Member == t.Self })
-	returned := saved.Bake.Restored && saved.Bake.Failed != ""
-	willFail := run.Status == tracking.Finished && returned && !tolerated
-	mayStillReport := run.Status == tracking.Working || willFail
-	if inRun && mayStillReport {
+	if inRun && t.mayStillReportRollback(run, &saved.Bake) {
 		return
 	}
 
@@ -46,6 +39,20 @@ func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
 
 	// If this write fails, a later process merely repeats the entry under the same ID.
 	_ = t.Started.Journal.Note(func(j *journal.Journal) { j.Unlisted = journal.LocalRollback{} })
+}
+
+// mayStillReportRollback reports whether run, in which this machine has rolled back, may yet report that itself. bake
+// is the journal's entry for the observed binary.
+func (t *Turn) mayStillReportRollback(run *tracking.Run, bake *journal.Bake) bool {
+	if run.Status == tracking.Working {
+		return true
+	}
+
+	// A finished rollback run is about to fail if the binary that it restored has failed here, so that this member has
+	// returned to the one it had left. The exception is a failure that the run tolerates.
+	returned := bake.Restored && bake.Failed != ""
+	tolerated := slices.ContainsFunc(run.Wave.Failed, func(f tracking.Failure) bool { return f.Member == t.Self })
+	return run.Status == tracking.Finished && returned && !tolerated
 }
 
 // endingOf returns the entry of the history for a local rollback.

@@ -302,13 +302,7 @@ func (t *Turn) renewStopWait(ctx context.Context, runID string, waiting *trackin
 // edit that records the failure, and cause joined with any further error.
 func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
 	cause error) (func(*journal.Journal), error) {
-	// Install may fail after its rename, so look at the file. ErrChanged means that someone has installed a file
-	// manually, which is left in place.
-	mustRestore := installed
-	if !installed && !errors.Is(cause, swap.ErrChanged) {
-		mustRestore = t.Binaries.Installed(ctx, archive.Digest(v.Run.Turn(t.Self).Digest))
-	}
-	if !mustRestore {
+	if !installed && !t.installedDespite(ctx, v, cause) {
 		return markAborted(cause), cause
 	}
 
@@ -328,6 +322,15 @@ func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
 		}
 	}
 	return recordFailure, cause
+}
+
+// installedDespite reports whether the new binary is in place although its installation has failed with cause, which
+// can happen after the rename.
+func (t *Turn) installedDespite(ctx context.Context, v *decide.View, cause error) bool {
+	if errors.Is(cause, swap.ErrChanged) {
+		return false // the file was installed manually, and is left in place
+	}
+	return t.Binaries.Installed(ctx, archive.Digest(v.Run.Turn(t.Self).Digest))
 }
 
 // startNext starts the binary that was just installed. It first prepares the capture of that binary's output, and

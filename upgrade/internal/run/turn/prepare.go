@@ -132,14 +132,21 @@ func (t *Turn) claimInJournal(v *decide.View, prep *preparation, rules *journal.
 // finishPrepare records in this member's turn how the preparation has ended: prepared, failed, or to be retried. err is
 // the error from writing the files, and notes are lines for the run's event log.
 func (t *Turn) finishPrepare(ctx context.Context, v *decide.View, prep *preparation, notes []string, err error) error {
-	changedMeanwhile := errors.Is(err, swap.ErrChanged) // the installed binary was replaced during the preparation
-
-	// Remember the file that the new binary will replace, and find out whether it was installed manually.
-	var manualInstall bool
-	var readErr error
-	if err == nil || changedMeanwhile {
-		manualInstall, readErr = t.Binaries.NoteDisplaced(ctx, archive.Digest(prep.own.Digest))
+	// ErrChanged means that the installed binary was replaced during the preparation, which may be harmless.
+	if err == nil || errors.Is(err, swap.ErrChanged) {
+		return t.finishAfterInspection(ctx, v, prep, notes, err)
 	}
+	if ctx.Err() != nil { // a shutdown does not fail the turn
+		return err
+	}
+	return t.failPreparation(ctx, v, err)
+}
+
+// finishAfterInspection ends a preparation according to the installed file that the new binary is to replace. err is
+// nil, or reports that this file was replaced during the preparation. notes are lines for the run's event log.
+func (t *Turn) finishAfterInspection(ctx context.Context, v *decide.View, prep *preparation, notes []string,
+	err error) error {
+	manualInstall, readErr := t.Binaries.NoteDisplaced(ctx, archive.Digest(prep.own.Digest))
 	if readErr != nil {
 		err = errors.Join(err, readErr)
 	}
@@ -149,15 +156,21 @@ func (t *Turn) finishPrepare(ctx context.Context, v *decide.View, prep *preparat
 		return err
 	case manualInstall:
 		return t.Apply(ctx, v, t.failForManualInstall(v, prep.own))
-	case changedMeanwhile && readErr == nil: // replaced by a copy of the running or the new binary, which is harmless
+	case readErr != nil:
+		return t.failPreparation(ctx, v, err)
+	case err != nil: // the file was replaced, but only by a copy of the running or the new binary
 		const text = "its binary was replaced manually while the new one was being prepared"
 		return t.Apply(ctx, v, v.RetryTurn(prep.own, text))
-	case errors.Is(err, syscall.ENOSPC):
-		return t.fail(ctx, v, reasons.NoSpace, "has too little free space for the new binary: "+err.Error())
-	case err != nil:
-		return t.fail(ctx, v, reasons.PrepareFailed, "could not prepare the new binary: "+err.Error())
 	}
 	return t.markPrepared(ctx, v, prep, notes)
+}
+
+// failPreparation fails this member's turn, because cause has kept it from preparing the new binary.
+func (t *Turn) failPreparation(ctx context.Context, v *decide.View, cause error) error {
+	if errors.Is(cause, syscall.ENOSPC) {
+		return t.fail(ctx, v, reasons.NoSpace, "has too little free space for the new binary: "+cause.Error())
+	}
+	return t.fail(ctx, v, reasons.PrepareFailed, "could not prepare the new binary: "+cause.Error())
 }
 
 // markPrepared marks this member's turn as prepared in the record, and adds notes to the run's event log.

@@ -295,33 +295,30 @@ func (t *Trial) recordProgress(ctx context.Context, ownTurn tracking.Turn, v *de
 		return journal.ErrRollingBack
 	}
 
-	accepted := ownTurn.State == tracking.Accepted
 	joinRecorded := saved.Phase == journal.PhaseRunning && saved.Run == v.Run.ID
-	acceptanceIsNew := accepted && !saved.Confirmed
-	if joinRecorded && !acceptanceIsNew {
+	if ownTurn.State == tracking.Accepted {
+		if joinRecorded && saved.Confirmed {
+			return nil
+		}
+		return t.recordAcceptance(ctx, ownTurn, v)
+	}
+
+	if joinRecorded {
 		return nil
 	}
 
-	noteRunning := func(j *journal.Journal) {
-		j.Phase = journal.PhaseRunning
-		j.Confirmed = accepted
-		j.Run = v.Run.ID
-		j.Origin = v.Run.Origin
-		j.Attempt = ownTurn.Attempt
-		j.New = archive.Digest(ownTurn.Digest)
-		j.NewVersion = t.Started.Identity.Version
+	// The old process skipped this cleanup after the rename, so that clients need not wait.
+	if err := t.Binaries.Discard(ctx); err != nil {
+		t.Log.Warn("cannot remove leftover installation files", "error", err)
 	}
-	if !accepted {
-		// The old process skipped this cleanup after the rename, so that clients need not wait.
-		if err := t.Binaries.Discard(ctx); err != nil {
-			t.Log.Warn("cannot remove leftover installation files", "error", err)
-		}
-		return t.editJournal(noteRunning)
-	}
+	return t.editJournal(func(j *journal.Journal) { t.noteRunningInTurn(j, ownTurn, v) })
+}
 
+// recordAcceptance records in the journal that the new binary was accepted in ownTurn, and starts its observation.
+func (t *Trial) recordAcceptance(ctx context.Context, ownTurn tracking.Turn, v *decide.View) error {
 	bake := t.newBake(ctx, v)
 	err := t.editJournal(func(j *journal.Journal) {
-		noteRunning(j)
+		t.noteRunningInTurn(j, ownTurn, v)
 		j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
 		j.Accept()
 		j.Bake = bake
@@ -332,6 +329,17 @@ func (t *Trial) recordProgress(ctx context.Context, ownTurn tracking.Turn, v *de
 
 	t.beginObservation(ctx)
 	return nil
+}
+
+// noteRunningInTurn notes in j that this process runs the binary that ownTurn has installed.
+func (t *Trial) noteRunningInTurn(j *journal.Journal, ownTurn tracking.Turn, v *decide.View) {
+	j.Phase = journal.PhaseRunning
+	j.Confirmed = ownTurn.State == tracking.Accepted
+	j.Run = v.Run.ID
+	j.Origin = v.Run.Origin
+	j.Attempt = ownTurn.Attempt
+	j.New = archive.Digest(ownTurn.Digest)
+	j.NewVersion = t.Started.Identity.Version
 }
 
 // beginObservation follows the end of the trial in the journal. It replaces the watchdog of the trial with that of the

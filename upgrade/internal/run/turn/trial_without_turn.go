@@ -104,35 +104,45 @@ func (t *Trial) evaluateRemoved(ctx context.Context, last *tracking.Run) {
 // stays installed, and the trial's automatic rollback is disarmed. The machine's downgrade protection is raised only if
 // accepted is set. v is zero if the record is unknown.
 func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
-	if !accepted && t.yieldToOldProcess(ctx) {
+	if accepted {
+		return t.acceptWithoutTurn(ctx, v)
+	}
+	if t.yieldToOldProcess(ctx) {
 		return context.Cause(ctx)
 	}
 
-	var bake journal.Bake
-	if accepted {
-		bake = t.detachedBake(ctx, v)
+	if err := t.editJournal(noteTrialEnded); err != nil {
+		return fmt.Errorf("upgrade: end the trial: %w", err)
 	}
+	t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible",
+		"version", t.Started.Identity.Version)
+	t.beginObservation(ctx)
+	return nil
+}
+
+// acceptWithoutTurn ends a trial that has passed outside a turn, and raises the machine's downgrade protection.
+func (t *Trial) acceptWithoutTurn(ctx context.Context, v *decide.View) error {
+	bake := t.detachedBake(ctx, v)
 	err := t.editJournal(func(j *journal.Journal) {
-		j.Phase = journal.PhaseRunning
-		j.Confirmed = true
-		j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
-		if accepted {
-			j.Accept()
-			j.Bake = bake
-		}
+		noteTrialEnded(j)
+		j.Accept()
+		j.Bake = bake
 	})
 	if err != nil {
 		return fmt.Errorf("upgrade: end the trial: %w", err)
 	}
 
-	version := t.Started.Identity.Version
-	if accepted {
-		t.Log.Info("trial passed outside a run: this binary was healthy, and stays installed", "version", version)
-	} else {
-		t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible", "version", version)
-	}
+	t.Log.Info("trial passed outside a run: this binary was healthy, and stays installed",
+		"version", t.Started.Identity.Version)
 	t.beginObservation(ctx)
 	return nil
+}
+
+// noteTrialEnded notes in j that the trial is over, and that its binary stays installed.
+func noteTrialEnded(j *journal.Journal) {
+	j.Phase = journal.PhaseRunning
+	j.Confirmed = true
+	j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
 }
 
 // yieldToOldProcess makes this process exit if the old one of a hand-over still has all clients, and reports whether

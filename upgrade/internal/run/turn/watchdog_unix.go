@@ -107,12 +107,7 @@ func (t *Trial) watchdogIsDue() bool {
 func (t *Trial) startBakeWatchdog(ctx context.Context, bake *journal.Bake) (ok bool) {
 	// If something else restarts the server, the watchdog is only a witness, which tells a crash from a clean exit.
 	witness := !t.c.Watched()
-	if witness && !bake.IsWatch() { // a bake time needs no witness, since every exit counts there
-		return false
-	}
-	// A witness must outlive the server, which is impossible if the server is the first process of a container.
-	canWitness := t.Started.Booted && runtime.GOOS == "linux" && os.Getpid() != 1
-	if witness && !canWitness {
+	if witness && !t.witnessIsUseful(bake) {
 		return false
 	}
 
@@ -140,6 +135,16 @@ func (t *Trial) startBakeWatchdog(ctx context.Context, bake *journal.Bake) (ok b
 	t.Log.Info("a watchdog process monitors this binary while it is observed",
 		"pid", process.PID, "restarts_it", !witness)
 	return true
+}
+
+// witnessIsUseful reports whether a watchdog that only notes how the server exits is needed for bake, and can work.
+func (t *Trial) witnessIsUseful(bake *journal.Bake) bool {
+	if !bake.IsWatch() {
+		return false // in a bake time, every exit counts
+	}
+
+	// A witness must outlive the server, which is impossible if the server is the first process of a container.
+	return t.Started.Booted && runtime.GOOS == "linux" && os.Getpid() != 1
 }
 
 // wakeWhenWatchdogExits makes the exit of the current watchdog wake the control loop, since an idle loop would not

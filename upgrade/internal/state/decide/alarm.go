@@ -143,17 +143,22 @@ func (v *View) earlierAlarmCandidates() []tracking.RunAnalysis {
 			continue
 		}
 
-		// Add no second entry for a version. The current run's analysis counts as an entry only while it has an alarm.
-		coversVersion := func(known tracking.RunAnalysis) bool {
-			currentWithoutAlarm := known.Of == v.Run.ID && known.Alarm == ""
-			return VersionOf(known) == result.Version && !currentWithoutAlarm
+		if !v.hasAlarmEntry(candidates, result.Version) {
+			candidates = append(candidates, tracking.RunAnalysis{Of: result.Run, Evidence: result})
 		}
-		if slices.ContainsFunc(candidates, coversVersion) || coversVersion(v.Run.Analyzed()) {
-			continue
-		}
-		candidates = append(candidates, tracking.RunAnalysis{Of: result.Run, Evidence: result})
 	}
 	return candidates
+}
+
+// hasAlarmEntry reports whether entries, or the analysis of the current run, already cover alarms about version.
+func (v *View) hasAlarmEntry(entries []tracking.RunAnalysis, version string) bool {
+	covers := func(entry tracking.RunAnalysis) bool {
+		if entry.Of == v.Run.ID && entry.Alarm == "" {
+			return false // an analysis of the current run counts only while it has an alarm
+		}
+		return VersionOf(entry) == version
+	}
+	return slices.ContainsFunc(entries, covers) || covers(v.Run.Analyzed())
 }
 
 // nextAlarm applies the members' verdicts to previous, the stored analysis of a release: it raises or ends the alarm,
@@ -165,10 +170,9 @@ func (v *View) nextAlarm(
 ) (tracking.RunAnalysis, *tracking.Run) {
 	updated := withAccepted(previous, overruled)
 	count, hasNew := v.countForAlarm(updated, verdict)
-	active := previous.Alarm != ""
 
 	// Overruling an alarm accepts only its findings, so a new finding raises another.
-	firstAlarm := !active && count.warrantsAlarm()
+	firstAlarm := previous.Alarm == "" && count.warrantsAlarm()
 	anotherAlarm := overruled && hasNew
 	if firstAlarm || anotherAlarm {
 		// Held keeps the alarm from pausing the run again, so clear it unless the finding is still accepted. A finding
@@ -178,30 +182,41 @@ func (v *View) nextAlarm(
 		return v.raiseAlarm(updated, count)
 	}
 
-	// No alarm is raised. An active one gains the newly degraded members, and may end.
-	if active {
-		updated.Degraded = addDegraded(previous.Degraded, count.degraded)
-	}
 	endReason := v.whyAlarmEnds(previous, count, verdict, overruled, runOver)
-	continues := active && endReason == ""
+	changed := refreshAnalysis(&updated, count, verdict, hasNew, endReason)
+	switch {
+	case endReason != "":
+		return v.endAlarm(updated, endReason)
+	case changed:
+		return updated, v.draftKeepingWait()
+	}
+	return previous, nil
+}
 
-	// Update the evidence, which stays nil here if the stored one is still good. New findings replace it too, because
-	// an operator accepts the stored evidence, which must therefore match what the status shows.
-	evidence := newerEvidence(previous.Evidence, count.first, verdict, continues)
-	if hasNew && replacesFindings(count.first, previous.Evidence) {
+// refreshAnalysis updates the degraded members and the evidence in state, and reports whether either has changed. count
+// and hasNew are the results of countForAlarm. endReason is set if the alarm of state is about to end.
+func refreshAnalysis(
+	state *tracking.RunAnalysis, count verdictCount, verdict verdicts, hasNew bool, endReason string,
+) (changed bool) {
+	// An active alarm gains the newly degraded members.
+	if state.Alarm != "" {
+		degraded := addDegraded(state.Degraded, count.degraded)
+		changed = len(degraded) > len(state.Degraded)
+		state.Degraded = degraded
+	}
+
+	alarmContinues := state.Alarm != "" && endReason == ""
+	evidence := newerEvidence(state.Evidence, count.first, verdict, alarmContinues)
+
+	// An operator accepts the stored evidence, so it must have the new findings that the status shows.
+	if hasNew && replacesFindings(count.first, state.Evidence) {
 		evidence = count.first
 	}
-	if evidence != nil {
-		updated.Evidence = withoutSeries(evidence)
+	if evidence == nil { // the stored evidence stays
+		return changed
 	}
-
-	if endReason != "" {
-		return v.endAlarm(updated, endReason)
-	}
-	if evidence == nil && len(updated.Degraded) == len(previous.Degraded) {
-		return previous, nil // nothing has changed
-	}
-	return updated, v.draftKeepingWait()
+	state.Evidence = withoutSeries(evidence)
+	return true
 }
 
 // raiseAlarm returns state with an alarm for the degraded members in count, and a draft of the run that reports it.
@@ -336,36 +351,55 @@ func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount
 		}
 	}
 
-	// count misses the members that were degraded during the alarm, and have since lost their verdict or rolled back.
-	// Add them as degraded, and then see whether the alarm is still warranted.
 	degraded := alarm.Degraded
 	if len(degraded) == 0 { // an older library version raised the alarm
 		degraded = []string{evidence.Member}
 	}
-	for _, id := range degraded {
-		if latest := verdict(id); latest != nil && latest.Verdict != tracking.VerdictFailed {
-			continue // count covers this member
-		}
 
-		// After crashes, such a member has recovered if it no longer runs the release, and ObservationTime has passed.
-		if ofCrashes(alarm) {
-			_, listed := v.MemberOf(id)
-			runsRelease := listed && v.runningVersion(id) == evidence.Version
-			if runsRelease || v.Now.Sub(evidence.At) < limits.ObservationTime {
-				return false
-			}
+	// count may miss some of the members that were degraded during the alarm, so each case looks at those too.
+	if ofCrashes(alarm) {
+		return v.crashesAreOver(evidence, degraded, verdict) && !count.warrantsAlarm()
+	}
+	return !count.warrantsAlarmWithLost(degraded, verdict)
+}
+
+// lostVerdict reports whether a member has lost its verdict or has rolled back, so that a verdictCount omits it.
+func (verdict verdicts) lostVerdict(id string) bool {
+	latest := verdict(id)
+	return latest == nil || latest.Verdict == tracking.VerdictFailed
+}
+
+// crashesAreOver reports whether those of the crashed members that have lost their verdicts count as recovered. They do
+// once they no longer run the release, and ObservationTime has passed since the evidence of the alarm.
+func (v *View) crashesAreOver(evidence *tracking.Analysis, crashed []string, verdict verdicts) bool {
+	for _, id := range crashed {
+		if !verdict.lostVerdict(id) {
 			continue
 		}
 
-		// In any other alarm, the member counts as degraded until it reports a better verdict, because the release may
-		// have killed it, and its replacement is not judged.
-		if len(degraded) == maxListed {
-			return false // the list is full, so it may omit more such members
+		_, listed := v.MemberOf(id)
+		runsRelease := listed && v.runningVersion(id) == evidence.Version
+		if runsRelease || v.Now.Sub(evidence.At) < limits.ObservationTime {
+			return false
 		}
-		count.degraded = append(count.degraded, id)
-		count.judged++
 	}
-	return !count.warrantsAlarm()
+	return true
+}
+
+// warrantsAlarmWithLost is like warrantsAlarm, but members of onceDegraded that have lost their verdicts still count as
+// degraded. The release may have killed them, and their replacements are not judged.
+func (c verdictCount) warrantsAlarmWithLost(onceDegraded []string, verdict verdicts) bool {
+	for _, id := range onceDegraded {
+		if !verdict.lostVerdict(id) {
+			continue
+		}
+		if len(onceDegraded) == maxListed {
+			return true // the list is full, so it may omit more such members
+		}
+		c.degraded = append(c.degraded, id)
+		c.judged++
+	}
+	return c.warrantsAlarm()
 }
 
 // replacing reports whether the run is replacing version, which members run again if their trials fail.

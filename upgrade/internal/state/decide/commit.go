@@ -20,8 +20,7 @@ func (v *View) Committable(own string) (kept string, err error) {
 		return "", err
 	}
 
-	// Check each member, and collect the distinct previous versions. kept is always their joined form.
-	var versions []string
+	// Check each member, and collect the distinct previous versions.
 	for _, m := range v.Members {
 		id := string(m.ID)
 		if v.Fleet && !v.Healthy(id) {
@@ -35,11 +34,7 @@ func (v *View) Committable(own string) (kept string, err error) {
 		if id == v.Self {
 			previous = own
 		}
-		listed := strings.Contains(" "+kept+" ", " "+previous+" ")
-		if previous != "" && !listed {
-			versions = append(versions, previous)
-			kept = strings.Join(versions, " ")
-		}
+		kept = withDistinctVersion(kept, previous)
 	}
 
 	if kept != "" {
@@ -54,6 +49,17 @@ func (v *View) Committable(own string) (kept string, err error) {
 		Message: "no member keeps a binary to roll back to",
 		Remedy:  "leave it so",
 	}
+}
+
+// withDistinctVersion appends version to versions, which are separated by spaces, unless it is empty or among them.
+func withDistinctVersion(versions, version string) string {
+	if versions == "" {
+		return version
+	}
+	if version == "" || strings.Contains(" "+versions+" ", " "+version+" ") {
+		return versions
+	}
+	return versions + " " + version
 }
 
 // checkRunCommittable returns a refusal if the state of the record does not allow a commit.

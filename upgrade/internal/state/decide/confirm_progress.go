@@ -51,35 +51,18 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 		return nil, false
 	}
 
-	// Compare each turn before and after the step, to find a leadership transfer, a voter's restart, or an acceptance.
-	transfer = s.Do == ActTransferLeadership
-	restartsVoter := false
+	// A step relies on the other voters if it moves the leadership, or restarts a voter.
+	transfer = s.Do == ActTransferLeadership || slices.ContainsFunc(s.Run.Turns, v.namesNewSuccessor)
+	reliesOnVoters := transfer
 	var accepted []string
 	for _, turn := range s.Run.Turns {
-		before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
-		if turn.To != "" && turn.To != before.To { // To is the member that is to receive the leadership
-			transfer = true
-		}
-		// A step that skips the leader's trial, because leadership keeps coming back, counts as a voter's restart: the
-		// last leader may have crashed, and not have reported that yet.
-		if v.skipsForReturns(*before, turn) {
-			restartsVoter = true
-			continue
-		}
-		if turn.State == before.State || v.Run.Kind == tracking.KindRollback {
-			continue
-		}
-
-		switch turn.State {
-		case tracking.Accepted:
+		switch v.witnessedChangeOf(turn) {
+		case changeRestartsVoter:
+			reliesOnVoters = true
+		case changeAccepts:
 			accepted = append(accepted, turn.Member)
-		case tracking.Granted, tracking.Restarting:
-			if v.holdsQuorum(turn.Member) {
-				restartsVoter = true
-			}
 		}
 	}
-	reliesOnVoters := transfer || restartsVoter
 	if !reliesOnVoters && len(accepted) == 0 {
 		return nil, false
 	}
@@ -97,6 +80,45 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 		}
 	}
 	return members, transfer
+}
+
+// namesNewSuccessor reports whether turn, as a step would write it, names a new member to receive the leadership.
+func (v *View) namesNewSuccessor(turn tracking.Turn) bool {
+	before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
+	return turn.To != "" && turn.To != before.To
+}
+
+// A witnessedChange is a change of a turn that other members must confirm first.
+type witnessedChange int
+
+const (
+	changeUnwitnessed witnessedChange = iota
+	changeRestartsVoter
+	changeAccepts
+)
+
+// witnessedChangeOf compares turn, as a step would write it, with the same member's turn in the current run.
+func (v *View) witnessedChangeOf(turn tracking.Turn) witnessedChange {
+	before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
+
+	// A step that skips the leader's trial, because leadership keeps coming back, counts as a voter's restart: the
+	// last leader may have crashed, and not have reported that yet.
+	if v.skipsForReturns(*before, turn) {
+		return changeRestartsVoter
+	}
+
+	// Any other change needs witnesses only if it advances a turn of an upgrade.
+	if turn.State == before.State || v.Run.Kind == tracking.KindRollback {
+		return changeUnwitnessed
+	}
+	if turn.State == tracking.Accepted {
+		return changeAccepts
+	}
+	leadsToRestart := turn.State == tracking.Granted || turn.State == tracking.Restarting
+	if leadsToRestart && v.holdsQuorum(turn.Member) {
+		return changeRestartsVoter
+	}
+	return changeUnwitnessed
 }
 
 // ReliedOn returns the other voters that must stay up if the step s grants a turn or permits a restart. The control

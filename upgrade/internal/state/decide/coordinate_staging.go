@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -19,27 +20,36 @@ func (v *View) coordinateStaging() Step {
 	participants := v.Participants()
 	holds := func(id string) bool { return v.Holds(v.Reports[id]) }
 	holding := len(memberIDsWhere(participants, holds))
-	noProgressFor := v.Local.WaitedFor[""] // in a fleet, the time since the number of copies last changed
 
 	// Do not depend on a single member's copy while the fleet's store may still get one.
 	onlyCopy := holding == 1 && v.Local.ArchiveUnshared
-	if onlyCopy && noProgressFor < sharedStoreTimeout {
+	if onlyCopy && v.stagingIdleFor() < sharedStoreTimeout {
 		return Step{}
 	}
 
 	enoughInFleet := v.Fleet && v.stagedInFleet()
-	if enoughInFleet || holding == len(participants) {
+	switch {
+	case enoughInFleet || holding == len(participants):
 		return v.markStaged(onlyCopy)
+	case holding == 0:
+		return v.failIfArchiveLost()
 	}
+	return Step{}
+}
 
-	// Staging is incomplete. It fails only if no member has the archive, and the uploader has lost it too.
+// stagingIdleFor returns, in a fleet, the time since the number of members that have the release last changed.
+func (v *View) stagingIdleFor() time.Duration { return v.Local.WaitedFor[""] }
+
+// failIfArchiveLost returns the step that fails a run whose release no member has, if the member that received the
+// upload has lost it too. Otherwise it returns the zero Step.
+func (v *View) failIfArchiveLost() Step {
 	uploader := v.Uploader()
-	if holding > 0 || !v.uploaderLostArchive(uploader) {
+	if !v.uploaderLostArchive(uploader) {
 		return Step{}
 	}
 
 	// In a fleet, wait before failing, because the shared store may have a copy.
-	if v.Fleet && noProgressFor < SkipTimeout {
+	if v.Fleet && v.stagingIdleFor() < SkipTimeout {
 		return Step{}
 	}
 	return v.FailRun(v.Draft(), uploader, reasons.ArchiveLost,

@@ -219,26 +219,34 @@ func (v *View) mayStillRestart(t tracking.Turn) bool {
 
 // nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none.
 func (v *View) nextTurnDeadline() time.Duration {
-	const overdue = time.Millisecond // for a deadline that has passed, since 0 means that there is none
-
 	var next time.Duration
 	for _, turn := range v.Run.Turns {
-		// The first deadline is when the turn times out, or its remaining time is due to be saved.
+		// The turn times out, or its remaining time is due to be saved.
 		budgetLeft := min(turn.Budget, budgetRewrite) - v.Local.Spent[turn.Member]
-		next = Soonest(next, max(budgetLeft, overdue))
-		if turn.State != tracking.Rejoining {
-			continue
-		}
+		next = Soonest(next, max(budgetLeft, overdueWait))
 
-		// The second is when the new binary will have been healthy for MinHealthy. Once that has passed, it is no
-		// deadline if the turn waits for the member's report instead.
-		soakLeft := v.Plan.Rules.MinHealthy - v.Local.HealthyFor[turn.Member]
-		rejoin := v.Reports[turn.Member].Rejoin
-		prolonged := rejoin != nil && rejoin.Soaking
-		reportDecides := v.Fleet || prolonged
-		if soakLeft > 0 || !reportDecides {
-			next = Soonest(next, max(soakLeft, overdue))
+		if turn.State == tracking.Rejoining {
+			next = Soonest(next, v.minHealthyDeadline(turn.Member))
 		}
 	}
 	return next
+}
+
+// overdueWait is the time until a deadline that has passed, since 0 means that there is no deadline.
+const overdueWait = time.Millisecond
+
+// minHealthyDeadline returns the time until the new binary of member id will have been healthy for MinHealthy, or 0 if
+// that is no deadline any more.
+func (v *View) minHealthyDeadline(id string) time.Duration {
+	if left := v.Plan.Rules.MinHealthy - v.Local.HealthyFor[id]; left > 0 {
+		return max(left, overdueWait)
+	}
+
+	// The time has passed. In a fleet, or if the member prolongs its trial, the turn now waits for the member's report.
+	rejoin := v.Reports[id].Rejoin
+	prolonged := rejoin != nil && rejoin.Soaking
+	if v.Fleet || prolonged {
+		return 0
+	}
+	return overdueWait
 }

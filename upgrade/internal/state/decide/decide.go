@@ -64,34 +64,46 @@ func (v View) nextInRun() Step {
 func (v *View) nextByRole() Step {
 	_, isMember := v.MemberOf(v.Self)
 	if isMember {
-		if v.restored() {
-			return v.endRestored()
-		}
-
-		// Report even after the run was removed, because a commit relies on the reports.
-		if v.ownReportOutdated() {
-			return Step{Do: ActReport}
-		}
-
-		// A member that rejects the new version's log entries turns automatic rollback off, and waits no longer. It
-		// does so even after a cancellation, so that a later rollback can warn about it.
-		if v.Local.Diverged && RollbackBar(&v.Run) == "" {
-			return v.upgradeAtOnce(v.Self, v.Self+" rejects log entries that the upgraded members apply")
+		if step, due := v.stepBeforeRun(); due {
+			return step
 		}
 	}
 
-	if v.Run.Status == tracking.None {
+	switch {
+	case v.Run.Status == tracking.None:
 		return v.nextWithoutRun(isMember)
+	case isMember:
+		return v.participateOrCoordinate()
 	}
 
 	// A process that has not joined the cluster yet, or was removed, takes no part in the run.
-	if !isMember {
-		if v.Local.NeedsCleanup {
-			return Step{Do: ActCleanUp}
-		}
-		return Step{Wait: v.pollInterval()}
+	if v.Local.NeedsCleanup {
+		return Step{Do: ActCleanUp}
+	}
+	return Step{Wait: v.pollInterval()}
+}
+
+// stepBeforeRun returns a step that a member takes before any work in the run, and whether one is due.
+func (v *View) stepBeforeRun() (step Step, due bool) {
+	if v.restored() {
+		return v.endRestored(), true
 	}
 
+	// Report even after the run was removed, because a commit relies on the reports.
+	if v.ownReportOutdated() {
+		return Step{Do: ActReport}, true
+	}
+
+	// A member that rejects the new version's log entries turns automatic rollback off, and waits no longer. It does so
+	// even after a cancellation, so that a later rollback can warn about it.
+	if v.Local.Diverged && RollbackBar(&v.Run) == "" {
+		return v.upgradeAtOnce(v.Self, v.Self+" rejects log entries that the upgraded members apply"), true
+	}
+	return Step{}, false
+}
+
+// participateOrCoordinate returns the local member's own step in the run or, if it has none, the coordinator's.
+func (v *View) participateOrCoordinate() Step {
 	// The member's own step comes first, so that work that is already permitted never waits for a new permission.
 	step := v.memberStep()
 	if step.Do != ActNothing {
@@ -99,8 +111,8 @@ func (v *View) nextByRole() Step {
 	}
 
 	// The member has nothing to do now, so it acts as the coordinator if it leads. Its own wait still applies.
-	ownWait := step.Wait
-	if ownWait == 0 || v.Leads() {
+	if v.Leads() {
+		ownWait := step.Wait
 		step = v.Coordinate()
 		step.Wait = Soonest(ownWait, step.Wait)
 	}

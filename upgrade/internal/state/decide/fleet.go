@@ -86,21 +86,25 @@ func (v *View) skipReason(member cluster.Member) string {
 		return ""
 	}
 
-	// The run waits a limited time for the checks. If the member is not ready, it waits only for one that has just
-	// joined, since that may be warming up.
-	unready := v.unready(id)
-	if unready && !slices.Contains(v.Run.Joined, id) {
+	return v.uncheckedSkipReason(id)
+}
+
+// uncheckedSkipReason returns why the run skips a fleet member that has not run its checks, or "" while it still waits
+// for them.
+func (v *View) uncheckedSkipReason(id string) string {
+	waiting := v.Local.WaitedFor[id] < v.fleetSkipTimeout() || v.awaitsRollbackFetch(id) || v.awaitsDownload(id)
+
+	if v.unready(id) {
+		if waiting && slices.Contains(v.Run.Joined, id) {
+			return "" // it has just joined, and may be warming up
+		}
 		return "is not ready"
-	}
-	if v.Local.WaitedFor[id] < v.fleetSkipTimeout() || v.awaitsRollbackFetch(id) || v.awaitsDownload(id) {
-		return ""
 	}
 
-	// The time is up.
 	switch {
-	case unready:
-		return "is not ready"
-	case v.FetchesByWave() && !v.Holds(report):
+	case waiting:
+		return ""
+	case v.FetchesByWave() && !v.Holds(v.Reports[id]):
 		return "could not fetch the release"
 	}
 	return "did not finish its checks in time"
@@ -237,26 +241,30 @@ func (v View) endStuckFleetTurn(turn tracking.Turn) Step {
 func (v *View) skipStuckMember(turn tracking.Turn) Step {
 	id := turn.Member
 	_, listed := v.MemberOf(id)
-	stalledListFull := len(v.Run.Stalled) >= maxListed
 	switch {
 	case !listed || v.unreachableInTurn(turn):
 		return v.dropTurn(id, "member.revoked", "skipped: it does not answer")
-	case v.Reports[id].Presence.Hung && !stalledListFull:
+	case v.Reports[id].Presence.Hung && v.mayRevokeStalled():
 		return v.revokeStalledTurn(turn, "it hangs")
 	case v.Run.Fleet.Halted != "":
 		return v.dropTurn(id, "member.revoked", "turn revoked: the fleet is halted")
 	}
 
 	// The remaining reasons apply only after a while. In a large fleet, a member learns of its grant later.
-	inStateFor := v.Local.InStateFor[id]
 	patience := SkipTimeout
 	if turn.State == tracking.Granted {
 		patience = v.fleetSkipTimeout()
 	}
-	if inStateFor < patience {
+	if v.Local.InStateFor[id] < patience {
 		return Step{}
 	}
+	return v.skipSlowMember(turn)
+}
 
+// skipSlowMember returns the step that revokes turn, which has stayed in one state for a while, or the zero Step if it
+// may go on until it times out.
+func (v *View) skipSlowMember(turn tracking.Turn) Step {
+	id := turn.Member
 	if v.unready(id) {
 		return v.dropTurn(id, "member.revoked", "skipped: it is not ready")
 	}
@@ -266,18 +274,20 @@ func (v *View) skipStuckMember(turn tracking.Turn) Step {
 		return v.dropTurn(id, "member.revoked", "turn revoked: a member that is not serving goes first")
 	}
 
-	// Revoking a stalled turn adds its member to Run.Stalled, so that list must have room.
-	if stalledListFull {
-		return Step{} // let the turn time out
-	}
-	unclaimed := turn.State == tracking.Granted
+	// The turn has stalled if its member has not claimed it, or has used up half its time without a wait reason.
+	inStateFor := v.Local.InStateFor[id]
 	slowWithoutReason := inStateFor >= turn.Budget/2 && v.waitOf(id) == nil
-	if unclaimed || slowWithoutReason {
+	stalled := turn.State == tracking.Granted || slowWithoutReason
+	if stalled && v.mayRevokeStalled() {
 		why := fmt.Sprintf("it has been %s for %s", describeState(turn.State), formatDuration(inStateFor))
 		return v.revokeStalledTurn(turn, why)
 	}
 	return Step{}
 }
+
+// mayRevokeStalled reports whether Run.Stalled has room for the member of another stalled turn. If not, such a turn is
+// left to time out.
+func (v *View) mayRevokeStalled() bool { return len(v.Run.Stalled) < maxListed }
 
 // endStuckRestart ends a fleet member's turn that has its permission to restart, if it will not complete. Otherwise it
 // returns the zero Step.

@@ -199,12 +199,12 @@ func (v View) PermitCatchUp() error {
 func (v *View) catchUp() Step {
 	slots := v.slots()
 	holdsSlot := slices.Contains(slots, v.Self)
-	able := v.Local.CanCatchUp && v.Local.Busy.Reason == ""
-	mayBegin := able && v.MayCatchUp() && v.CatchUpDelayReason() == ""
+	mayBegin := v.mayBeginCatchUp()
 
-	// A member keeps its slot during its trial. Otherwise it frees one that it cannot use or does not need.
+	// A member keeps its slot during its trial. Otherwise it keeps it only if it is serving, and about to restart.
 	if holdsSlot && !v.Local.OnTrial {
-		if !mayBegin || v.outOfService() {
+		needsSlot := mayBegin && !v.outOfService()
+		if !needsSlot {
 			return v.freeOwnSlot()
 		}
 	}
@@ -216,21 +216,33 @@ func (v *View) catchUp() Step {
 	}
 
 	if mayBegin {
-		if holdsSlot || v.outOfService() {
-			return Step{Do: ActCatchUp}
-		}
-
-		// A serving member first takes one of the limited slots.
-		run := v.Draft()
-		run.Fleet.CatchingUp = append(slots, v.Self)
-		return writeRun(run)
+		return v.beginCatchUp(slots)
 	}
 
+	// Look again later if this member may be able to begin then, or if it leads and a slot may expire.
 	watchesSlots := v.Leads() && len(slots) > 0
 	if v.Local.CanCatchUp || watchesSlots {
 		return Step{Wait: slotPoll}
 	}
 	return Step{}
+}
+
+// mayBeginCatchUp reports whether the local member is able to catch up now, and has nothing to wait for.
+func (v *View) mayBeginCatchUp() bool {
+	able := v.Local.CanCatchUp && v.Local.Busy.Reason == ""
+	return able && v.MayCatchUp() && v.CatchUpDelayReason() == ""
+}
+
+// beginCatchUp returns the step in which the local member catches up, or first joins slots, the members that have
+// permission for that. A member that is out of service needs no slot.
+func (v *View) beginCatchUp(slots []string) Step {
+	if slices.Contains(slots, v.Self) || v.outOfService() {
+		return Step{Do: ActCatchUp}
+	}
+
+	run := v.Draft()
+	run.Fleet.CatchingUp = append(slots, v.Self)
+	return writeRun(run)
 }
 
 // freeOwnSlot returns the step that frees the local member's slot, and notes if the member has caught up.

@@ -157,19 +157,7 @@ func (v *View) admitFetches() Step {
 		return Step{}
 	}
 
-	// Fill the window with the next unchecked members. A window below the minimum was narrowed to the first wave, and
-	// admits no member beyond that wave.
-	firstWaveOnly := window < minFetchWindow
-	var toAdmit []string
-	for i, id := range v.upcoming() {
-		beyondFirstWave := firstWaveOnly && i == window
-		if beyondFirstWave || len(toAdmit) == window {
-			break
-		}
-		if v.checkResult(id) == nil {
-			toAdmit = append(toAdmit, id)
-		}
-	}
+	toAdmit := v.nextToFetch(window)
 
 	notYetAdmitted := func(id string) bool { return !slices.Contains(admitted, id) }
 	if !slices.ContainsFunc(toAdmit, notYetAdmitted) {
@@ -180,6 +168,23 @@ func (v *View) admitFetches() Step {
 	run.Waiting = v.Run.Waiting
 	run.Fetch.Members = toAdmit
 	return writeRun(run)
+}
+
+// nextToFetch returns the members that fill a download window of the given size: the next ones in turn order that have
+// not run their checks.
+func (v *View) nextToFetch(window int) (ids []string) {
+	// A window below the minimum was narrowed to the first wave, and admits no member beyond that wave.
+	firstWaveOnly := window < minFetchWindow
+	for i, id := range v.upcoming() {
+		beyondFirstWave := firstWaveOnly && i == window
+		if beyondFirstWave || len(ids) == window {
+			break
+		}
+		if v.checkResult(id) == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // doneFetching reports whether a member that was allowed to download the release no longer counts toward the limit on
@@ -255,40 +260,51 @@ func (t *Timers) observeFetches(now time.Time, v *View) {
 		t.fewestOf = v.Run.ID
 	}
 
-	// A timer restarts when its value changes. A download may be queued behind others, so the value during a download
-	// changes with any such progress. It changes one last time when the member's own download succeeds or fails.
+	maps.DeleteFunc(t.waits, func(id string, timer stopwatch) bool { return !v.keepsFetchTimer(now, id, timer) })
+	t.timeAdmitted(now, v)
+}
+
+// keepsFetchTimer reports whether timer, which is stored under id in Timers.waits, is still needed.
+func (v *View) keepsFetchTimer(now time.Time, id string, timer stopwatch) bool {
+	if id == "" {
+		return true // it times the run's own wait, and not a member
+	}
+
+	ofThisRun := strings.HasPrefix(timer.value, v.Run.ID)
+	if !ofThisRun || !v.AwaitsCheck(id) {
+		return false
+	}
+
+	// An expired timer is kept, so that its member is not admitted again.
+	return v.fetchTimerExpired(now, id, timer) || slices.Contains(v.Run.Fetch.Members, id)
+}
+
+// fetchTimerExpired reports whether the run has waited long enough for the download and checks of member id.
+func (v *View) fetchTimerExpired(now time.Time, id string, timer stopwatch) bool {
+	return now.Sub(timer.since) >= v.fetchLimit(id)
+}
+
+// timeAdmitted starts or restarts the timers of the members that are admitted to fetch the release, and have yet to run
+// their checks. A timer restarts whenever the value that it tracks changes.
+func (t *Timers) timeAdmitted(now time.Time, v *View) {
+	// A download may be queued behind others, so this value changes with the progress of any download.
 	duringDownload := fmt.Sprint(v.Run.ID, " ", t.fewest)
 	afterDownload := v.Run.ID
 
-	admitted := v.Run.Fetch.Members
-	expired := func(id string, timer stopwatch) bool { return now.Sub(timer.since) >= v.fetchLimit(id) }
-
-	// Delete the timers of members that are not awaited any more.
-	maps.DeleteFunc(t.waits, func(id string, timer stopwatch) bool {
-		if id == "" {
-			return false // the run's own wait
-		}
-
-		ofThisRun := strings.HasPrefix(timer.value, v.Run.ID)
-		if !ofThisRun || !v.AwaitsCheck(id) {
-			return true
-		}
-
-		// An expired timer is kept, so that its member is not admitted again.
-		return !expired(id, timer) && !slices.Contains(admitted, id)
-	})
-
-	// Start or restart the timers of the admitted members. During a download, an expired timer stays expired.
-	for _, id := range admitted {
-		timer, timed := t.waits[id]
-		if !v.AwaitsCheck(id) || timer.value == afterDownload {
+	for _, id := range v.Run.Fetch.Members {
+		if !v.AwaitsCheck(id) {
 			continue
 		}
 
+		timer, timed := t.waits[id]
 		switch {
-		case !v.downloads(id):
+		case timer.value == afterDownload:
+			// The timer has restarted for the last time.
+		case !v.downloads(id): // the download has just succeeded or failed
 			t.waits.track(now, id, afterDownload)
-		case !timed || !expired(id, timer):
+		case timed && v.fetchTimerExpired(now, id, timer):
+			// The progress of other downloads does not revive an expired timer.
+		default:
 			t.waits.track(now, id, duringDownload)
 		}
 	}

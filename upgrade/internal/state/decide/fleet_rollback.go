@@ -109,35 +109,55 @@ func (v *View) aheadOfTarget() (release, before string) {
 		return "", ""
 	}
 
-	upgradeFinished := v.upgradeFinished()
-	runByAll := v.sharedVersion(v.reportingIDs())
-	for _, member := range v.Members {
-		id := string(member.ID)
-		running := v.runningVersion(id)
-		if running == "" || running == target || running == release {
-			continue
-		}
-
-		// An unfinished upgrade counts even on a member that has missed its heartbeats since.
-		if !upgradeFinished && v.unfinished(running) {
-			return running, v.ranBefore(running)
-		}
-
-		// Otherwise take the newest release that a healthy member has moved on to.
-		if !v.isHealthy(member) || v.precedes(running, target) || v.precedes(running, release) {
-			continue
-		}
-		if v.movedBeyondTarget(id, target, runByAll) {
-			release = running
-			before = v.previousVersion(id)
-		}
+	if unfinished := v.unfinishedReleaseInUse(target); unfinished != "" {
+		return unfinished, v.ranBefore(unfinished)
 	}
+	release, before = v.newestBeyondTarget(target)
 
 	// Fall back to the fleet's latest good version if the member's previous binary is unsuitable for the whole fleet.
 	if !v.suitsWholeFleet(before, target) {
 		before = v.latestUsableTarget()
 	}
 	return release, before
+}
+
+// unfinishedReleaseInUse returns a release other than target that a member runs after an unfinished upgrade, or "" if
+// there is none. The member counts even if it has missed its heartbeats since.
+func (v *View) unfinishedReleaseInUse(target string) string {
+	if v.upgradeFinished() {
+		return ""
+	}
+
+	for _, member := range v.Members {
+		running := v.runningVersion(string(member.ID))
+		if running != "" && running != target && v.unfinished(running) {
+			return running
+		}
+	}
+	return ""
+}
+
+// newestBeyondTarget returns the newest release that a healthy member has moved on to from target, the fleet's target
+// version, and that member's previous version. Both are "" if there is no such member.
+func (v *View) newestBeyondTarget(target string) (newest, previous string) {
+	runByAll := v.sharedVersion(v.reportingIDs())
+	for _, member := range v.Members {
+		id := string(member.ID)
+		running := v.runningVersion(id)
+		if running == "" || !v.isHealthy(member) {
+			continue
+		}
+
+		atMost := func(limit string) bool { return running == limit || v.precedes(running, limit) }
+		if atMost(target) || atMost(newest) {
+			continue
+		}
+		if v.movedBeyondTarget(id, target, runByAll) {
+			newest = running
+			previous = v.previousVersion(id)
+		}
+	}
+	return newest, previous
 }
 
 // upgradeFinished reports whether the last run was an upgrade that completed successfully.

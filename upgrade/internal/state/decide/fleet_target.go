@@ -149,19 +149,26 @@ func (v *View) setTargetAfterUpgrade(run *tracking.Run) {
 	fleet.Target = run.Archive
 	fleet.Past = withPast(fleet.Past, oldTarget.Version)
 
-	// Fleet.Before normally becomes the old target. It stays if that is rejected, or is the release itself.
 	release := run.Archive.Version
-	before := v.ranBefore(release)
-	switch {
-	case before != "" && before != release && before != oldTarget.Version:
-		// The members ran something other than the old target. The fleet may have no archive of that version.
-		fleet.Before = ArchiveOf(&v.Run, before)
+	ranOnMembers := v.ranBefore(release)
+	ranOtherVersion := ranOnMembers != "" && ranOnMembers != release && ranOnMembers != oldTarget.Version
+	if ranOtherVersion {
+		// A rollback returns to what the members ran, even if the fleet has no archive of that version.
+		fleet.Before = ArchiveOf(&v.Run, ranOnMembers)
 		fleet.Before.Product = run.Archive.Product
-		fleet.Before.Version = before
-	case oldTarget.Version != release && !v.isRejected(oldTarget.Version):
+		fleet.Before.Version = ranOnMembers
+		return
+	}
+
+	// Normally a rollback returns to the old target.
+	if oldTarget.Version != release && !v.isRejected(oldTarget.Version) {
 		fleet.Before = oldTarget
-	case fleet.Before.Version == release:
-		fleet.Before = tracking.Archive{} // a release is not its own rollback target
+		return
+	}
+
+	// The old target is unsuitable, so Fleet.Before stays. But a release is not its own rollback target.
+	if fleet.Before.Version == release {
+		fleet.Before = tracking.Archive{}
 	}
 }
 
@@ -233,17 +240,12 @@ func (v *View) WithStored(archive tracking.Archive) *tracking.Run {
 	case version.Same(archive.Version, LastGood(&run)):
 		archive.Version = run.LastGood
 		fleet.LastGood = archive
-	case fleet.Before.Version == "":
-		// Older library versions do not record the fleet's first version, so look for it in the histories.
-		candidates := []string{Before(run.Ran, fleet.Target.Version)}
-		if len(fleet.Past) > 0 {
-			candidates = append(candidates, fleet.Past[0])
-		}
-		i := slices.IndexFunc(candidates, func(known string) bool { return version.Same(known, archive.Version) })
-		if i < 0 {
+	case fleet.Before.Version == "": // older library versions do not record the fleet's first version
+		spelling, found := versionBeforeInHistory(&run, archive.Version)
+		if !found {
 			return nil
 		}
-		archive.Version = candidates[i]
+		archive.Version = spelling
 		fleet.Before = archive
 	default:
 		return nil
@@ -253,6 +255,18 @@ func (v *View) WithStored(archive tracking.Archive) *tracking.Run {
 		return nil
 	}
 	return &run
+}
+
+// versionBeforeInHistory reports whether the histories in run list wanted as a version that ran before the fleet's
+// target, and returns their spelling of it.
+func versionBeforeInHistory(run *tracking.Run, wanted string) (spelling string, found bool) {
+	if before := Before(run.Ran, run.Fleet.Target.Version); version.Same(before, wanted) {
+		return before, true
+	}
+	if past := run.Fleet.Past; len(past) > 0 && version.Same(past[0], wanted) {
+		return past[0], true
+	}
+	return "", false
 }
 
 // NeededArchives returns the digests of the archives that a member of a fleet may still have to fetch.

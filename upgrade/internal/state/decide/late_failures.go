@@ -103,22 +103,8 @@ func (v *View) LostBinary() *tracking.LastWord {
 func (v *View) watchedResult() (result tracking.LastWord, ok bool) {
 	reported := v.TurnResult(v.Self)
 
-	// An upgrade watches its members until it ends. A rollback, even a finished one, watches only for a member that has
-	// returned to the newer binary.
-	watched := v.Run.Status == tracking.Working
-	if v.Run.Kind == tracking.KindRollback {
-		watched = v.Local.Returned && reported != nil
-	}
-	if !watched || v.failure(v.Self) != nil {
+	if !v.watchesOwnBinary(reported) {
 		return tracking.LastWord{}, false
-	}
-
-	// Once its result is reported, an accepted turn counts as ended: the coordinator may remove it at any moment.
-	if turn := v.Run.Turn(v.Self); turn != nil {
-		ended := turn.State == tracking.Accepted && reported != nil
-		if !ended {
-			return tracking.LastWord{}, false
-		}
 	}
 	if reported != nil {
 		return *reported, true
@@ -126,11 +112,36 @@ func (v *View) watchedResult() (result tracking.LastWord, ok bool) {
 
 	// The member has no result in this run. If it has rolled back nevertheless, an earlier run had upgraded it, and its
 	// checks supply the binary that it has lost.
+	if v.deferred(v.Self) {
+		return tracking.LastWord{}, false // it rolled back in its first turn of this run, and gets a second one
+	}
 	check := v.checkResult(v.Self)
-	if check != nil && v.Local.RollbackReason != "" && !v.deferred(v.Self) {
+	if check != nil && v.Local.RollbackReason != "" {
 		return tracking.LastWord{Run: v.Run.ID, Version: v.TargetVersion(v.Self), Program: check.Target}, true
 	}
 	return tracking.LastWord{}, false
+}
+
+// watchesOwnBinary reports whether the run watches the local member, outside its turn, for the loss of its new binary.
+// reported is the result of that member's turn, or nil.
+func (v *View) watchesOwnBinary(reported *tracking.LastWord) bool {
+	if v.failure(v.Self) != nil {
+		return false // the run has recorded a failure already
+	}
+
+	// Once its result is reported, an accepted turn counts as ended: the coordinator may remove it at any moment.
+	if turn := v.Run.Turn(v.Self); turn != nil {
+		ended := turn.State == tracking.Accepted && reported != nil
+		if !ended {
+			return false
+		}
+	}
+
+	// A rollback, even a finished one, watches only for a member that has returned to the newer binary after its turn.
+	if v.Run.Kind == tracking.KindRollback {
+		return v.Local.Returned && reported != nil
+	}
+	return v.Run.Status == tracking.Working
 }
 
 // reverted returns the failure of a member whose new binary was rolled back or replaced after its turn, or nil if it
