@@ -93,17 +93,19 @@ func (s *session) loosens(flag, from, to string) bool {
 		return true
 	}
 
-	// Text without a magnitude is NaN, and so fails each comparison.
-	before := magnitude(from)
-	after := magnitude(to)
-	tightens := false // an Exact flag may permit more after any change
-	switch restriction {
+	return !isAsStrict(restriction, magnitude(from), magnitude(to))
+}
+
+// isAsStrict reports whether a limit of the given kind permits no more after its change than before. Text without a
+// magnitude is passed as NaN, which fails each comparison.
+func isAsStrict(kind rollout.Restriction, before, after float64) bool {
+	switch kind {
 	case rollout.Ceiling: // an upper limit
-		tightens = after <= before
+		return after <= before
 	case rollout.Floor: // a lower limit, which forbids nothing if it is 0
-		tightens = after >= before || before == 0
+		return after >= before || before == 0
 	}
-	return !tightens
+	return false // an Exact flag may permit more after any change
 }
 
 // restrictionKind returns how flag restricts automatic updates, or 0 if it does not.

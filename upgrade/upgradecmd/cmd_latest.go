@@ -86,7 +86,11 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 		s.warn(term.Clean(download.Warning))
 	}
 
-	// Wait until the archive is staged.
+	return s.upgradeToDownload(ctx, c, download)
+}
+
+// upgradeToDownload waits until the servers have staged download, and then checks, starts and watches the upgrade.
+func (s *session) upgradeToDownload(ctx context.Context, c client, download api.FeedDownload) error {
 	s.onInterrupt("The download continues, and is staged; nothing is started.",
 		"Continue:  "+s.tree.hint(s.cmd, "latest"))
 	now, err := s.awaitDownload(ctx, c, download)
@@ -119,50 +123,67 @@ const downloadPoll = time.Second / 2
 // awaitDownload shows the progress of wanted, a download from the feed, and returns the status once its archive is
 // staged.
 func (s *session) awaitDownload(ctx context.Context, c client, wanted api.FeedDownload) (api.Status, error) {
-	shown := ""
-	namedRunBefore := wanted.Run != "" // the last report of the download has named its run
+	follower := downloadFollower{s: s, wanted: wanted, namedRun: wanted.Run != ""}
 	for {
 		now, err := c.Status(ctx)
 		if err != nil {
 			return now, err
 		}
-
-		runHasArchive := now.Run != nil && now.Run.Archive == wanted.Digest && !situation.Idle(now)
-		stagedOrStarted := now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)
-		if runHasArchive && stagedOrStarted {
-			return now, nil
+		if done, err := follower.observe(&now); done || err != nil {
+			return now, err
 		}
-
-		if now.Feed != nil && now.Feed.Download != nil {
-			current := now.Feed.Download
-			if current.Digest != wanted.Digest {
-				return now, downloadSuperseded(wanted.Version)
-			}
-			if current.Failed != nil {
-				return now, api.RefuseFeed(current.Failed)
-			}
-			if runHasArchive && current.Run == now.Run.ID {
-				return now, nil
-			}
-
-			// The download may name its run before the rest of the status shows that run. If the run is missing for the
-			// second time in a row, it has been removed.
-			namesRun := current.Run != ""
-			if namesRun && namedRunBefore {
-				return now, downloadSuperseded(wanted.Version)
-			}
-			namedRunBefore = namesRun
-
-			if text := downloadProgress(current); text != shown {
-				shown = text
-				s.reporter.Doing(text)
-			}
-		}
-
 		if err := wait.For(ctx, downloadPoll); err != nil {
 			return now, err
 		}
 	}
+}
+
+// A downloadFollower tracks a download from the feed through successive statuses.
+type downloadFollower struct {
+	s        *session
+	wanted   api.FeedDownload
+	namedRun bool   // the previous report of the download has named its run
+	shown    string // the progress text on display
+}
+
+// observe reports whether the wait for the download is over in now, and otherwise shows its progress. It returns an
+// error if the download has failed or was superseded.
+func (f *downloadFollower) observe(now *api.Status) (done bool, err error) {
+	runHasArchive := now.Run != nil && now.Run.Archive == f.wanted.Digest && !situation.Idle(*now)
+	stagedOrStarted := now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)
+	if runHasArchive && stagedOrStarted {
+		return true, nil
+	}
+	if now.Feed == nil || now.Feed.Download == nil {
+		return false, nil
+	}
+
+	current := now.Feed.Download
+	switch {
+	case current.Digest != f.wanted.Digest:
+		return false, downloadSuperseded(f.wanted.Version)
+	case current.Failed != nil:
+		return false, api.RefuseFeed(current.Failed)
+	case runHasArchive && current.Run == now.Run.ID:
+		return true, nil
+	}
+	return false, f.noteUnfinished(current)
+}
+
+// noteUnfinished shows the progress of current, a download whose run is not in the status. It returns an error if that
+// run has been removed.
+func (f *downloadFollower) noteUnfinished(current *api.FeedDownload) error {
+	// The download may name its run before the rest of the status shows that run, but not twice in a row.
+	if current.Run != "" && f.namedRun {
+		return downloadSuperseded(f.wanted.Version)
+	}
+	f.namedRun = current.Run != ""
+
+	if text := downloadProgress(current); text != f.shown {
+		f.shown = text
+		f.s.reporter.Doing(text)
+	}
+	return nil
 }
 
 // downloadSuperseded returns the refusal for a download of version that another caller has undone or replaced.

@@ -151,11 +151,7 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 
 		switch event.Type {
 		case httpapi.EventStatus:
-			text := situation.RestartProgress(now.RollingRestart)
-			if detail := situation.RestartFinding(now).Detail; detail != "" {
-				text += ": " + detail
-			}
-			say(kind, text)
+			say(kind, restartProgressText(now))
 
 		case httpapi.EventLost:
 			lostAt = time.Now()
@@ -164,27 +160,46 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 			}
 
 		case httpapi.EventRetry:
-			// An outage is expected for as long as a member may take to stop and start.
-			if time.Since(lostAt) < situation.MinStartTime+now.StopTimeout {
-				continue
-			}
-
-			turn := now.RollingRestart.Turn
-			if turn == nil {
-				turn = &tracking.Turn{Member: now.ObservedBy}
-			}
-			refusal := explainRestartOutage(now, turn.Member, event.Err)
-			say("waiting", refusal.Message+"; "+refusal.Remedy)
-
-			// Give up once the member's time to become healthy is over. If a local server has exited, leave that
-			// decision to the liveness check, which is more exact.
-			overdue := time.Since(lostAt) >= cmp.Or(turn.Confirm, 2*time.Minute)
-			if overdue && !s.liveness.sawExit() {
-				return &advised{Refusal: refusal, next: s.tree.hint(s.cmd, "status")}
+			if err := s.checkRestartOutage(now, lostAt, event.Err, say); err != nil {
+				return err
 			}
 		}
 	}
 	return s.reportRestartResult(now)
+}
+
+// restartProgressText describes how far the rolling restart in now has come.
+func restartProgressText(now *api.Status) string {
+	text := situation.RestartProgress(now.RollingRestart)
+	if detail := situation.RestartFinding(now).Detail; detail != "" {
+		text += ": " + detail
+	}
+	return text
+}
+
+// checkRestartOutage handles an outage that began at lostAt, during the rolling restart in last. It explains a long
+// outage through say, and returns an error once the command should give up. cause is the latest connection error.
+func (s *session) checkRestartOutage(last *api.Status, lostAt time.Time, cause error,
+	say func(word, text string)) error {
+	// An outage is expected for as long as a member may take to stop and start.
+	if time.Since(lostAt) < situation.MinStartTime+last.StopTimeout {
+		return nil
+	}
+
+	turn := last.RollingRestart.Turn
+	if turn == nil {
+		turn = &tracking.Turn{Member: last.ObservedBy}
+	}
+	refusal := explainRestartOutage(last, turn.Member, cause)
+	say("waiting", refusal.Message+"; "+refusal.Remedy)
+
+	if time.Since(lostAt) < cmp.Or(turn.Confirm, 2*time.Minute) {
+		return nil // the member still has time to become healthy
+	}
+	if s.liveness.sawExit() {
+		return nil // a local server has exited, so the liveness check decides, which is more exact
+	}
+	return &advised{Refusal: refusal, next: s.tree.hint(s.cmd, "status")}
 }
 
 // explainRestartOutage returns the refusal for a watch that has failed with err during the turn of member. last is the

@@ -78,23 +78,15 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		}
 	}
 
-	to := s.runOptions.To
-	preview := previewRollback(&before)
+	return s.confirmAndRollBack(ctx, c, before)
+}
 
-	// A request that changes nothing is sent without a confirmation.
-	if !s.nothingToAsk(&before) {
-		if err := rollbackConflict(&before); err != nil {
-			return s.advise(err, &before)
-		}
-		if err := s.requireNamedTarget(before.Rollback); err != nil {
-			return err
-		}
-		if err := s.confirmRollback(ctx, c, &before); err != nil {
-			return err
-		}
-		if to == "" {
-			to = situation.Target(&before) // pin the target that the operator confirmed
-		}
+// confirmAndRollBack has the operator confirm the rollback, and then has the server start it.
+func (s *session) confirmAndRollBack(ctx context.Context, c client, before api.Status) error {
+	preview := previewRollback(&before)
+	to, err := s.confirmedTarget(ctx, c, &before)
+	if err != nil {
+		return err
 	}
 
 	return s.startFollowUp(ctx, c, before, followUp{
@@ -107,6 +99,30 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		},
 		defaultRemedy: "after the fix:  " + s.rollbackHint(),
 	})
+}
+
+// confirmedTarget asks the operator to confirm the rollback, and returns the version to request. "" leaves the version
+// to the server.
+func (s *session) confirmedTarget(ctx context.Context, c client, before *api.Status) (string, error) {
+	// A request that changes nothing is sent without a confirmation.
+	if s.nothingToAsk(before) {
+		return s.runOptions.To, nil
+	}
+
+	if err := rollbackConflict(before); err != nil {
+		return "", s.advise(err, before)
+	}
+	if err := s.requireNamedTarget(before.Rollback); err != nil {
+		return "", err
+	}
+	if err := s.confirmRollback(ctx, c, before); err != nil {
+		return "", err
+	}
+
+	if s.runOptions.To != "" {
+		return s.runOptions.To, nil
+	}
+	return situation.Target(before), nil // pin the target that the operator confirmed
 }
 
 // describeRollback returns a description of the rollback that has just started. before is the status from before the
@@ -176,21 +192,38 @@ func committedText(run *api.StatusRun) string {
 // confirmRollback describes what a rollback would do to the members and their data, and asks the operator to confirm
 // it. It refuses without asking if the status already shows that the rollback cannot succeed.
 func (s *session) confirmRollback(ctx context.Context, c client, before *api.Status) error {
-	// With --yes, no question needs to be avoided, so leave the refusal to the server, which runs all its checks first.
-	// Older library versions, which report no before.Rollback, cannot be relied on for that.
-	leaveToServer := s.yes && before.Rollback != nil
-	if !leaveToServer {
-		if err := s.foreseenRefusal(before); err != nil {
-			return err
-		}
-		if err := s.lacksCopy(before); err != nil {
-			return err
-		}
+	if err := s.refuseBeforePrompt(before); err != nil {
+		return err
 	}
-
 	s.warnOfTarget(before)
 	mayNotRestart := s.warnOfRestart(ctx, c)
 
+	if err := s.promptForRollback(ctx, before); err != nil {
+		return err
+	}
+	if mayNotRestart {
+		return s.confirmRestart(ctx)
+	}
+	return nil
+}
+
+// refuseBeforePrompt returns a refusal if the status shows that the rollback cannot succeed, so that the operator is
+// not asked in vain.
+func (s *session) refuseBeforePrompt(before *api.Status) error {
+	// With --yes there is no prompt, so leave the refusal to the server, which runs all its checks first. That takes a
+	// library version that is recent enough to report before.Rollback.
+	if s.yes && before.Rollback != nil {
+		return nil
+	}
+
+	if err := s.foreseenRefusal(before); err != nil {
+		return err
+	}
+	return s.lacksCopy(before)
+}
+
+// promptForRollback lists the effects of the rollback on the members and their data, and asks whether to go ahead.
+func (s *session) promptForRollback(ctx context.Context, before *api.Status) error {
 	preview := previewRollback(before)
 	consequences := s.rollbackConsequences(before, preview)
 	required := "confirmation is required to roll back"
@@ -206,21 +239,13 @@ func (s *session) confirmRollback(ctx context.Context, c client, before *api.Sta
 		s.printIfUnprompted(text)
 	}
 
-	err := s.confirm(ctx, confirmation{
+	return s.confirm(ctx, confirmation{
 		required:     required,
 		withYesIntro: "To confirm without a terminal",
 		consequences: consequences,
 		question:     "Roll back? [y/N] ",
 		ifDeclined:   "to roll back later:  " + s.rollbackHint(),
 	})
-	if err != nil {
-		return err
-	}
-
-	if mayNotRestart {
-		return s.confirmRestart(ctx)
-	}
-	return nil
 }
 
 // rollbackConsequences returns the paragraphs of the prompt that describe a rollback, except its effects on the data.

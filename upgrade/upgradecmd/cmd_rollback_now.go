@@ -23,36 +23,21 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 		return err
 	}
 
-	s.onInterrupt("Whether the rollback has started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.Doing("cancelling")
-	opts := s.runOptions.ForRollback(situation.Target(&before))
-	opts.Now = true // also when joining a pending rollback without --now
-	opts.RestoreData = false
-	id, err := c.Rollback(ctx, opts)
-	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.RunInProgress {
-		// The server is too old for --now.
-		next := "this member runs an earlier version: ask one that was upgraded (--endpoint URL), " +
-			"or cancel the upgrade, then roll back:  " + s.tree.hint(s.cmd, "cancel")
-		return &advised{Refusal: refusal, next: next, replacesRemedy: true}
-	}
+	id, err := s.requestRollbackNow(ctx, c, &before)
 	if err != nil {
-		return s.advise(err, &before)
+		return err
 	}
 	if id == before.Run.ID { // the server has created no new run
 		return s.reportNothingToRollBack(before)
 	}
 
-	// The output and the watch need the pending rollback in before, so add it to a copy of the run there. Prefer the
-	// server's own description of it.
-	rollback := &api.StatusBack{Run: id, To: deref(before.Run.BackTo)}
-	if now, err := c.Status(ctx); err == nil && situation.PendingRollback(&now) != nil {
-		rollback = now.Run.GoesBack
-	}
+	// The output and the watch read the pending rollback from the status, so add it to a copy of the run there.
 	run := *before.Run
-	run.GoesBack = rollback
+	run.GoesBack = describePendingRollback(ctx, c, id, &before)
 	before.Run = &run
 
-	s.done("back", screen.PendingRollbackText(&before), map[string]any{"run": id, "to": rollback.To, "cancels": run.ID})
+	fields := map[string]any{"run": id, "to": run.GoesBack.To, "cancels": run.ID}
+	s.done("back", screen.PendingRollbackText(&before), fields)
 	s.printText(func(v term.View) []string { return screen.HeldUpLines(v, &before) })
 	if !flagBool(s.cmd, "watch") {
 		s.printWatchHint()
@@ -61,6 +46,36 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total, wantsRollback: true}
 	return w.toEnd(ctx)
+}
+
+// requestRollbackNow sends the request to cancel the upgrade and roll it back, and returns the ID of the resulting run.
+func (s *session) requestRollbackNow(ctx context.Context, c client, before *api.Status) (string, error) {
+	s.onInterrupt("Whether the rollback has started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.reporter.Doing("cancelling")
+	opts := s.runOptions.ForRollback(situation.Target(before))
+	opts.Now = true // also when joining a pending rollback without --now
+	opts.RestoreData = false
+
+	id, err := c.Rollback(ctx, opts)
+	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.RunInProgress {
+		// The server is too old for --now.
+		next := "this member runs an earlier version: ask one that was upgraded (--endpoint URL), " +
+			"or cancel the upgrade, then roll back:  " + s.tree.hint(s.cmd, "cancel")
+		return "", &advised{Refusal: refusal, next: next, replacesRemedy: true}
+	}
+	if err != nil {
+		return "", s.advise(err, before)
+	}
+	return id, nil
+}
+
+// describePendingRollback returns the server's description of the rollback id, which was just requested. If the server
+// provides none, it derives one from the status before the request.
+func describePendingRollback(ctx context.Context, c client, id string, before *api.Status) *api.StatusBack {
+	if now, err := c.Status(ctx); err == nil && situation.PendingRollback(&now) != nil {
+		return now.Run.GoesBack
+	}
+	return &api.StatusBack{Run: id, To: deref(before.Run.BackTo)}
 }
 
 // reportNothingToRollBack prints that no rollback is needed, because the run has ended and no member runs its version.

@@ -173,13 +173,23 @@ func (s *session) reportStaged(ctx context.Context, c client, file *archiveFile,
 		s.warnUnused("every member has fetched the archive; plan shows why", "fetch-by-wave")
 	}
 
-	// A fleet does not wait for every member, so ask which of them have the archive. Only those stay in before.Members,
-	// which stagedText lists.
+	s.done("staged", s.stagedWhereText(ctx, c, before, staged), map[string]any{
+		"run":     staged.Run,
+		"digest":  file.Digest,
+		"already": staged.Already,
+		"version": version,
+	})
+}
+
+// stagedWhereText is like stagedText, but after a fleet has staged a new archive, it asks which members have it, and
+// names the others too. before is the status before the upload.
+func (s *session) stagedWhereText(ctx context.Context, c client, before api.Status, staged api.Staged) string {
 	var lacking []api.StatusMember
-	if before.Fleet != nil && !staged.FetchByWave && !staged.Already {
+	fetchedNow := !staged.FetchByWave && !staged.Already
+	if before.Fleet != nil && fetchedNow { // a fleet does not wait for every member
 		now, err := c.Status(ctx)
 		if err == nil && now.Status == string(tracking.Staged) {
-			before.Members, lacking = splitByHolding(now.Members)
+			before.Members, lacking = splitByHolding(now.Members) // stagedText lists before.Members
 		}
 	}
 
@@ -187,12 +197,7 @@ func (s *session) reportStaged(ctx context.Context, c client, file *archiveFile,
 	if len(lacking) > 0 {
 		text += "; not on " + screen.MemberIDs(&before, lacking)
 	}
-	s.done("staged", text, map[string]any{
-		"run":     staged.Run,
-		"digest":  file.Digest,
-		"already": staged.Already,
-		"version": version,
-	})
+	return text
 }
 
 // Time limits for finding out the result of an interrupted upload.
@@ -256,12 +261,6 @@ func (s *session) recordedUploadLines(now *api.Status, file *archiveFile) []stri
 
 // stagedText describes the staged release and the members that verified it. excluded holds the IDs from --forget.
 func stagedText(s *api.Status, staged api.Staged, excluded []string) string {
-	// Staging waits neither for excluded members, nor for the unreachable ones of a fleet.
-	verified := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
-		unreachableInFleet := s.Fleet != nil && !m.Healthy
-		return unreachableInFleet || slices.Contains(excluded, m.ID)
-	})
-
 	what := term.Clean(staged.Release.Manifest.Version)
 	if what == "" {
 		what = term.ShortDigest(string(staged.Release.Archive), 6, 4)
@@ -282,10 +281,22 @@ func stagedText(s *api.Status, staged api.Staged, excluded []string) string {
 		return what + " was staged before; " + signed
 	case situation.Single(s):
 		return what + "; " + signed
-	case staged.Release.Unsigned:
-		return "on " + screen.MemberIDs(s, verified) + "; each checked the digest, NOT signed"
 	}
-	return "on " + screen.MemberIDs(s, verified) + "; each checked signature and digest"
+
+	who := screen.MemberIDs(s, verifyingMembers(s, excluded))
+	if staged.Release.Unsigned {
+		return "on " + who + "; each checked the digest, NOT signed"
+	}
+	return "on " + who + "; each checked signature and digest"
+}
+
+// verifyingMembers returns the members that staging waits for: all but the excluded IDs, and the unreachable members of
+// a fleet.
+func verifyingMembers(s *api.Status, excluded []string) []api.StatusMember {
+	return slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
+		unreachableInFleet := s.Fleet != nil && !m.Healthy
+		return unreachableInFleet || slices.Contains(excluded, m.ID)
+	})
 }
 
 // splitByHolding separates the members that have the staged archive from those that do not.

@@ -33,49 +33,63 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 	uploaded := before.Run != nil && before.Run.Archive == string(file.Digest) && !situation.Cancelling(&before)
 	switch {
 	case uploaded && status == tracking.Working:
-		if err := s.checkRunning(&before); err != nil {
-			return err
-		}
-		s.warnBegun(&before)
-		s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is in progress; nothing is sent", nil)
-		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
+		return s.joinArchiveRun(ctx, c, before)
 
 	case situation.Installed(&before, string(file.Digest)):
 		s.done("unchanged", "every member runs this archive; nothing is sent", map[string]any{"run": before.Run.ID})
 		return s.reportPresentState(before)
 
 	case uploaded && status == tracking.Staging:
-		// Members are still fetching the archive, which would fail the check. Sending it again waits for them.
-		// Without a file, checkFirst then checks the staged archive.
-		if _, err := s.send(ctx, c, file, before); err != nil {
-			return err
-		}
-		if err := s.checkFirst(ctx, c, nil); err != nil {
-			return err
-		}
+		return s.finishStagingAndStart(ctx, c, file, before)
 
 	case uploaded && status == tracking.Staged:
 		if err := s.checkFirst(ctx, c, nil); err != nil {
 			return err
 		}
 		s.done("staged", "this archive is staged already; nothing is sent", nil)
+		return s.startAndWatch(ctx, c)
+	}
+	return s.uploadAndStart(ctx, c, file, before)
+}
 
-	default:
-		if err := s.confirmReplaceStaged(ctx, c, file, &before); err != nil {
-			return err
-		}
-		if err := s.checkFirst(ctx, c, file); err != nil {
-			return err
-		}
-		staged, err := s.send(ctx, c, file, before)
-		if err != nil {
-			return err
-		}
-		if staged.Stored { // a fleet has only stored the archive, so there is nothing to start
-			return nil
-		}
+// joinArchiveRun watches the upgrade in before, which an earlier command has started with the same archive.
+func (s *session) joinArchiveRun(ctx context.Context, c client, before api.Status) error {
+	if err := s.checkRunning(&before); err != nil {
+		return err
+	}
+	s.warnBegun(&before)
+	s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is in progress; nothing is sent", nil)
+	return (&watch{s: s, c: c, last: before}).toEnd(ctx)
+}
+
+// finishStagingAndStart checks, starts and watches the upgrade to file, which the members are still fetching.
+func (s *session) finishStagingAndStart(ctx context.Context, c client, file *archiveFile, before api.Status) error {
+	// The check would fail until all members have the archive. Sending it again waits for them.
+	if _, err := s.send(ctx, c, file, before); err != nil {
+		return err
+	}
+	if err := s.checkFirst(ctx, c, nil); err != nil { // without a file, it checks the staged archive
+		return err
+	}
+	return s.startAndWatch(ctx, c)
+}
+
+// uploadAndStart checks and uploads file, and then starts and watches the upgrade to it.
+func (s *session) uploadAndStart(ctx context.Context, c client, file *archiveFile, before api.Status) error {
+	if err := s.confirmReplaceStaged(ctx, c, file, &before); err != nil {
+		return err
+	}
+	if err := s.checkFirst(ctx, c, file); err != nil {
+		return err
 	}
 
+	staged, err := s.send(ctx, c, file, before)
+	if err != nil {
+		return err
+	}
+	if staged.Stored { // a fleet has only stored the archive, so there is nothing to start
+		return nil
+	}
 	return s.startAndWatch(ctx, c)
 }
 

@@ -52,35 +52,46 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 		}
 	}
 
-	// Derive a description of the new run from the previous one.
+	run := next.newRun(id, before.Run)
+	if flagBool(s.cmd, "watch") {
+		return s.watchFollowUp(ctx, c, before, run, next.moves)
+	}
+
+	// These fields were copied from the previous run. Only the server knows those of the new one.
+	run.StartedBy = ""
+	run.Plan = ""
+	s.reportRun(run, next.moves, &before)
+	s.printWatchHint()
+	return nil
+}
+
+// newRun derives a description of the new run id from the previous run, which may be nil.
+func (f followUp) newRun(id string, previous *api.StatusRun) *api.StatusRun {
 	var run api.StatusRun
 	var previousID *string
-	if before.Run != nil {
-		run = *before.Run
-		previousID = &before.Run.ID
+	if previous != nil {
+		run = *previous
+		previousID = &previous.ID
 	}
 	run.ID = id
-	next.describe(&run, previousID)
+	f.describe(&run, previousID)
+	return &run
+}
 
-	if !flagBool(s.cmd, "watch") {
-		// These fields were copied from the previous run. Only the server knows those of the new one.
-		run.StartedBy = ""
-		run.Plan = ""
-		s.reportRun(&run, next.moves, &before)
-		s.printWatchHint()
-		return nil
-	}
-
-	// Watch the new run from its first event, and report its start as soon as the watch is connected.
-	before.Run = &run
+// watchFollowUp watches run, a retry or rollback that has just started, from its first event to its end. It reports the
+// start, with moves, as soon as the watch is connected. before is the status from before the request.
+func (s *session) watchFollowUp(ctx context.Context, c client, before api.Status, run *api.StatusRun,
+	moves []move) error {
+	before.Run = run
 	before.Status = string(tracking.Working)
+
 	w := &watch{s: s, c: c, last: before}
 	w.acted = func(now api.Status) {
-		started := &run
-		if now.Run != nil && now.Run.ID == id { // prefer the server's own description
+		started := run
+		if now.Run != nil && now.Run.ID == run.ID { // prefer the server's own description
 			started = now.Run
 		}
-		s.reportRun(started, next.moves, &before)
+		s.reportRun(started, moves, &before)
 	}
 	return w.toEnd(ctx)
 }

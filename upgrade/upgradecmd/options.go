@@ -113,30 +113,37 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 		return o, usagef("the timeout %s", durationFault(timeout))
 	}
 
-	o.mode = t.setting(cmd, "progress", "PROGRESS")
-	const noColour = true // nothing is written to this stream
-	stderr := t.Stream(cmd.ErrOrStderr(), noColour)
-	switch o.mode {
-	case modeAuto:
-		o.mode = modePlain
-		if t.Live(stderr) {
-			o.mode = modeTTY
-		}
-	case modeTTY:
-		if !stderr.TTY {
-			return o, usagef("--progress=tty needs a terminal, and stderr is not one; use --progress=plain")
-		}
-	case modePlain, modeNone:
-		// These work everywhere.
-	default:
-		return o, usagef("the progress %s is none of auto, tty, plain, none", term.Quote(o.mode))
+	o.mode, err = t.progressMode(cmd)
+	if err != nil {
+		return o, err
 	}
-
-	// JSON output has no progress display, but an invalid --progress is still reported above.
-	if o.json {
+	if o.json { // JSON output has no progress display, whatever valid mode was requested
 		o.mode = modeNone
 	}
 	return o, nil
+}
+
+// progressMode validates the --progress setting of cmd, and resolves "auto" to the mode that suits stderr.
+func (t *tree) progressMode(cmd *cobra.Command) (string, error) {
+	mode := t.setting(cmd, "progress", "PROGRESS")
+	const noColour = true // nothing is written to this stream
+	stderr := t.Stream(cmd.ErrOrStderr(), noColour)
+
+	switch mode {
+	case modeAuto:
+		if t.Live(stderr) {
+			return modeTTY, nil
+		}
+		return modePlain, nil
+	case modeTTY:
+		if !stderr.TTY {
+			return mode, usagef("--progress=tty needs a terminal, and stderr is not one; use --progress=plain")
+		}
+		return mode, nil
+	case modePlain, modeNone:
+		return mode, nil
+	}
+	return mode, usagef("the progress %s is none of auto, tty, plain, none", term.Quote(mode))
 }
 
 // usageError and the functions below are short names for the most used helpers of package cli.

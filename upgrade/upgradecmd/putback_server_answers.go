@@ -56,46 +56,69 @@ func (s *session) mayReplaceAccepted(ctx context.Context, plan *putback.Plan) er
 	}
 
 	s.reporter.Doing("asking whether the server answers")
-	askCtx, cancel := context.WithTimeout(ctx, answerTime)
+	var inquiry serverInquiry
+	if err := s.inquire(ctx, plan, &inquiry); err != nil {
+		return err
+	}
+
+	// No working server has answered. Allow the rollback if the server hangs, is down, or has no listening socket.
+	if ctx.Err() != nil || inquiry.hangs || !plan.Listens() {
+		return context.Cause(ctx) // nil unless the command was interrupted
+	}
+	// The server listens, and may be healthy at an address that this command does not know.
+	return serverNotAskedRefusal(plan, inquiry.requestErr)
+}
+
+// A serverInquiry holds what the endpoints have revealed about a local server that has not answered properly.
+type serverInquiry struct {
+	hangs      bool
+	requestErr error // the most useful error of a request, if any has failed
+}
+
+// inquire asks the endpoints about the local server for up to answerTime. It returns a refusal as soon as a reply
+// forbids the local rollback plan, and records the other replies in inquiry.
+func (s *session) inquire(ctx context.Context, plan *putback.Plan, inquiry *serverInquiry) error {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 
-	hangs := false
-	var requestErr error
 	for {
-		for _, reply := range s.askEndpoints(askCtx) {
-			// The cluster may have committed the upgrade while this member was down.
-			if run := reply.status.Run; run != nil && run.CommittedAt != nil && run.To == plan.From {
-				return &putback.Obstacle{Reason: putback.Committed, Why: committedText(run)}
-			}
-
-			localServerAnswers := reply.answers(plan.Program)
-			switch {
-			case localServerAnswers && situation.EngineStalled(&reply.status):
-				hangs = true // without its control loop, the server cannot do a normal rollback
-			case localServerAnswers && plan.Runs():
-				return s.serverAnswersRefusal(plan)
-			case reply.hangsLocally():
-				hangs = true
-			case reply.err != nil:
-				// Keep an earlier error rather than one that the time limit has caused.
-				if requestErr == nil || askCtx.Err() == nil {
-					requestErr = reply.err
-				}
+		for _, reply := range s.askEndpoints(ctx) {
+			if err := s.judgeReply(ctx, plan, reply, inquiry); err != nil {
+				return err
 			}
 		}
 
 		// A running server may be starting, so keep asking until the time is up.
-		if !plan.Runs() || wait.For(askCtx, answerTime/20) != nil {
-			break
+		if !plan.Runs() || wait.For(ctx, answerTime/20) != nil {
+			return nil
 		}
 	}
+}
 
-	// No working server has answered. Allow the rollback if the server hangs, is down, or has no listening socket.
-	if ctx.Err() != nil || hangs || !plan.Listens() {
-		return context.Cause(ctx) // nil unless the command was interrupted
+// judgeReply returns a refusal if reply forbids the local rollback plan, and otherwise records a hang or an error in
+// inquiry. ctx is that of the request.
+func (s *session) judgeReply(ctx context.Context, plan *putback.Plan, reply endpointReply,
+	inquiry *serverInquiry) error {
+	// The cluster may have committed the upgrade while this member was down.
+	if run := reply.status.Run; run != nil && run.CommittedAt != nil && run.To == plan.From {
+		return &putback.Obstacle{Reason: putback.Committed, Why: committedText(run)}
 	}
-	// The server listens, and may be healthy at an address that this command does not know.
-	return serverNotAskedRefusal(plan, requestErr)
+
+	localServerAnswers := reply.answers(plan.Program)
+	switch {
+	case localServerAnswers && situation.EngineStalled(&reply.status):
+		inquiry.hangs = true // without its control loop, the server cannot do a normal rollback
+	case localServerAnswers && plan.Runs():
+		return s.serverAnswersRefusal(plan)
+	case reply.hangsLocally():
+		inquiry.hangs = true
+	case reply.err != nil:
+		// Keep an earlier error rather than one that the time limit has caused.
+		if inquiry.requestErr == nil || ctx.Err() == nil {
+			inquiry.requestErr = reply.err
+		}
+	}
+	return nil
 }
 
 // serverAnswersRefusal refuses the local rollback plan, because the server responds and can do a normal rollback.

@@ -42,31 +42,54 @@ func (s *session) requestRestart(ctx context.Context, c client, now *api.Status,
 			continue
 		}
 
-		// Send the request. Follows makes the server refuse it if another restart has begun meanwhile.
-		s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+		// Follows makes the server refuse the request if another restart has begun meanwhile.
 		opts.Follows = lastRestart(now)
-		id, err := c.Restart(ctx, opts)
+		err := s.sendRestart(ctx, c, now, opts)
 		if err == nil {
-			now.Revision++ // the watch must ignore answers from before the request
-			series := situation.NextSeries(other, id)
-			now.RollingRestart = &tracking.Restart{ID: id, Series: series, Installed: opts.Installed}
 			return nil
 		}
-		if final := s.finalRestartError(err, now, &opts); final != nil {
-			return final
-		}
-
-		// Another restart may have come first, and can cause any refusal. In that case, queue behind it.
-		later, statusErr := c.Status(ctx)
-		latest := later.RollingRestart
-		if statusErr != nil || latest == nil || latest.ID == opts.Follows { // no other restart is known
+		if err := s.queueAfterRefusal(ctx, c, now, &opts, err); err != nil {
 			return err
 		}
-		if missedFailure(other, latest) {
-			return err
-		}
-		*now = later
 	}
+}
+
+// sendRestart sends the request opts. On success, it puts the new restart into *now.
+func (s *session) sendRestart(ctx context.Context, c client, now *api.Status, opts api.RestartOptions) error {
+	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	id, err := c.Restart(ctx, opts)
+	if err != nil {
+		return err
+	}
+
+	now.Revision++ // the watch must ignore answers from before the request
+	series := situation.NextSeries(now.RollingRestart, id)
+	now.RollingRestart = &tracking.Restart{ID: id, Series: series, Installed: opts.Installed}
+	return nil
+}
+
+// queueAfterRefusal decides how to go on after the request opts has failed with refused. If another restart came first,
+// which can cause any refusal, it updates *now so that the command queues behind that restart, and returns nil.
+// Otherwise it returns the command's error.
+func (s *session) queueAfterRefusal(ctx context.Context, c client, now *api.Status, opts *api.RestartOptions,
+	refused error) error {
+	if final := s.finalRestartError(refused, now, opts); final != nil {
+		return final
+	}
+
+	later, err := c.Status(ctx)
+	if err != nil {
+		return refused
+	}
+	if later.RollingRestart == nil || later.RollingRestart.ID == opts.Follows { // no other restart has begun
+		return refused
+	}
+	if missedFailure(now.RollingRestart, later.RollingRestart) { // a command does not continue after a failure
+		return refused
+	}
+
+	*now = later
+	return nil
 }
 
 // finalRestartError returns the command's error if the request opts has failed with err for good. It returns nil if

@@ -19,23 +19,22 @@ func (s *session) onlyData(before *api.Status) bool {
 		return false
 	}
 
-	to := s.runOptions.To
+	// Look for a member that has rolled back its binary, but kept data that the newer version may have changed.
 	for _, member := range before.Members {
-		// Look for a member that has rolled back its binary, but kept data that the newer version may have changed.
-		if !situation.CanRestoreCopy(member) {
-			continue
-		}
-
-		// The command must not request a further change of version, with --to or by default.
-		if to == member.Version {
+		if situation.CanRestoreCopy(member) && s.rollbackStaysOn(before, member.Version) {
 			return true
 		}
-		if to == "" {
-			noVersionChange := situation.Target(before) == "" || s.nothingToAsk(before)
-			if noVersionChange {
-				return true
-			}
-		}
+	}
+	return false
+}
+
+// rollbackStaysOn reports whether the rollback command requests no change from the version running.
+func (s *session) rollbackStaysOn(before *api.Status, running string) bool {
+	switch s.runOptions.To {
+	case running:
+		return true
+	case "": // the default target applies, if there is one and it is not reached yet
+		return situation.Target(before) == "" || s.nothingToAsk(before)
 	}
 	return false
 }

@@ -76,29 +76,40 @@ func previewRollback(s *api.Status) rollbackPreview {
 func inferRollback(s *api.Status, member *api.StatusMember, target string) (destination string, onTarget bool) {
 	running := screen.VersionOf(member)
 	previous := term.Clean(deref(member.Previous))
-	if target != "" {
-		if previous != target {
-			return "", running == target
-		}
+	switch target {
+	case "":
+		return previous, inferOnTarget(s, running, previous)
+	case previous:
 		return previous, running == target
 	}
+	return "", running == target
+}
 
-	// Without a target, go by the last run, unless it never started, or was removed and no member runs its version.
-	if s.Run == nil || s.Run.StartedAt == nil {
-		return previous, running == previous
-	}
-	runRemoved := situation.Idle(*s)
-	if runRemoved && s.Versions[s.Run.To] <= 0 {
-		return previous, running == previous
+// inferOnTarget reports whether a member need not roll back, if s does not name the rollback target. running and
+// previous are the member's versions.
+func inferOnTarget(s *api.Status, running, previous string) bool {
+	if !lastRunTookEffect(s) {
+		return running == previous
 	}
 
 	movedByRun := running == term.Clean(s.Run.To)
-	if situation.IsRollback(s.Run) && !runRemoved {
-		// The last run is the rollback itself, so the members that it has moved are on target.
-		return previous, movedByRun
+	if situation.IsRollback(s.Run) && !situation.Idle(*s) {
+		// The current run is the rollback itself, so the members that it has moved are on target.
+		return movedByRun
 	}
 	// The rollback would undo the last run, so the members that the run has not moved are on target.
-	return previous, !movedByRun
+	return !movedByRun
+}
+
+// lastRunTookEffect reports whether the last run in s may have changed the version of a member.
+func lastRunTookEffect(s *api.Status) bool {
+	if s.Run == nil || s.Run.StartedAt == nil {
+		return false
+	}
+	if situation.Idle(*s) { // the run was removed, so it counts only while a member runs its version
+		return s.Versions[s.Run.To] > 0
+	}
+	return true
 }
 
 // addMove adds the member id of the cluster s to a group in moves that has its versions, or else to a new group.
@@ -149,22 +160,26 @@ func (p rollbackPreview) text(s *api.Status) []string {
 
 // leftBehind returns sentences about the members of s that cannot roll back, or may be unable to.
 func (p rollbackPreview) leftBehind(s *api.Status) []string {
-	if s.Rollback != nil {
-		var sentences []string
-		for _, member := range s.Members {
-			id := term.Clean(member.ID)
-			switch {
-			case slices.Contains(s.Rollback.Cannot, member.ID):
-				running := screen.VersionOf(&member)
-				sentences = append(sentences, id+" cannot roll back to "+p.to+", and stays on "+running+".")
-			case slices.Contains(p.noPrevious, id):
-				sentences = append(sentences, id+" has not reported its version.")
-			}
-		}
-		return sentences
+	if s.Rollback == nil { // older library versions do not report who cannot roll back
+		return p.inferLeftBehind()
 	}
 
-	// Older library versions do not report who cannot roll back.
+	var sentences []string
+	for _, member := range s.Members {
+		id := term.Clean(member.ID)
+		switch {
+		case slices.Contains(s.Rollback.Cannot, member.ID):
+			running := screen.VersionOf(&member)
+			sentences = append(sentences, id+" cannot roll back to "+p.to+", and stays on "+running+".")
+		case slices.Contains(p.noPrevious, id):
+			sentences = append(sentences, id+" has not reported its version.")
+		}
+	}
+	return sentences
+}
+
+// inferLeftBehind returns a sentence about the members that are not known to have a binary to roll back to, if any.
+func (p rollbackPreview) inferLeftBehind() []string {
 	if len(p.noPrevious) == 0 {
 		return nil
 	}

@@ -96,18 +96,19 @@ func (s *session) checkTarget(before *api.Status) error {
 		return nil
 	}
 
-	// Only older library versions lack before.Rollback. With a newer one, there is no conflict if it has no target at
-	// all, or if the command would change nothing.
-	if before.Rollback != nil {
-		if target == "" || s.nothingToAsk(before) {
-			return nil
-		}
+	message := "a rollback goes to " + term.Clean(target) + ", not to " + term.Clean(wanted)
+	olderLibrary := before.Rollback == nil
+	switch {
+	case olderLibrary && target == "":
+		message = "the server does not report its rollback target"
+	case olderLibrary:
+		// The server does not know --to, so only this command can refuse.
+	case target == "":
+		return nil // the server has no target that --to could conflict with
+	case s.nothingToAsk(before):
+		return nil // the command would change nothing
 	}
 
-	message := "a rollback goes to " + term.Clean(target) + ", not to " + term.Clean(wanted)
-	if target == "" {
-		message = "the server does not report its rollback target"
-	}
 	return &api.Refusal{
 		Kind:    api.Conflict,
 		Reason:  reasons.OtherTarget,

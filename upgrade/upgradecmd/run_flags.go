@@ -149,28 +149,40 @@ func readRunFlag(cmd *cobra.Command, option rollout.Option) error {
 // example, the start command that "plan --waves 1,5" suggests keeps those waves.
 func (t *tree) echoRunFlags(cmd *cobra.Command, words []string) []string {
 	suggested := words[0]
-	cmdScope := scopeOf(cmd.Name())
-	suggestedScope := scopeOf(suggested)
-
-	// --reason is about one run. It applies to a repetition of cmd, and to another way to start the same upgrade.
-	const upgrades = rollout.Start | rollout.Latest
-	cmdUpgrades := cmd == t.root || cmdScope&upgrades != 0
-	bothUpgrade := cmdUpgrades && suggestedScope&upgrades != 0
-	sameRun := suggested == cmd.Name() || bothUpgrade
+	sameRun := t.concernsSameRun(cmd, suggested)
 
 	for _, option := range t.runFlags(cmd, new(rollout.Options)) {
-		// The flags that are copied to check, such as --skip-check, override checks. The placeholder FILE stands for
-		// another release, which does not inherit them.
-		overrideForOtherRelease := suggested == "FILE" && option.Echo&rollout.Check != 0
-
-		// Echo holds the commands that inherit the flag. None inherits from the auto command.
-		inherited := option.Echo&suggestedScope != 0 && cmdScope != rollout.Auto && !overrideForOtherRelease
-		keepsReason := option.Flag == "reason" && sameRun
-		if inherited || keepsReason {
+		keepsReason := option.Flag == "reason" && sameRun // --reason is about one run
+		if keepsReason || inheritsRunFlag(cmd, suggested, option) {
 			words = withFlag(words, cmd.Flag(option.Flag))
 		}
 	}
 	return words
+}
+
+// concernsSameRun reports whether the subcommand suggested repeats cmd, or is another way to start the same upgrade.
+func (t *tree) concernsSameRun(cmd *cobra.Command, suggested string) bool {
+	if suggested == cmd.Name() {
+		return true
+	}
+	startsUpgrade := func(name string) bool { return scopeOf(name)&(rollout.Start|rollout.Latest) != 0 }
+	cmdStartsUpgrade := cmd == t.root || startsUpgrade(cmd.Name())
+	return cmdStartsUpgrade && startsUpgrade(suggested)
+}
+
+// inheritsRunFlag reports whether the subcommand suggested takes over option from cmd.
+func inheritsRunFlag(cmd *cobra.Command, suggested string, option rollout.Option) bool {
+	// The flags of auto describe a policy rather than one run.
+	if scopeOf(cmd.Name()) == rollout.Auto {
+		return false
+	}
+
+	// The placeholder FILE stands for another release, which must pass the checks on its own.
+	overridesChecks := option.Echo&rollout.Check != 0 // such as --skip-check
+	if suggested == "FILE" && overridesChecks {
+		return false
+	}
+	return option.Echo&scopeOf(suggested) != 0 // Echo holds the commands that inherit the flag
 }
 
 // withFlag appends the flag f, as the operator gave it, to the suggested command line words. It adds nothing if f is

@@ -49,14 +49,8 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 
 	for event, watchErr := range w.c.Watch(ctx, opts) {
 		if watchErr != nil {
-			if err := w.explainError(ctx, watchErr); err != nil {
-				return status, false, err
-			}
-			// explainError returns nil only if another run has replaced the watched one. The current status shows which.
-			if now, err := w.c.Status(ctx); err == nil {
-				status = now
-			}
-			return status, false, nil
+			status, err = w.endAfterError(ctx, watchErr, status)
+			return status, false, err
 		}
 
 		heard := time.Now()
@@ -71,14 +65,12 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 			return status, !w.gone(&status), nil
 		}
 
-		// Do not wait for a rollback that needs the operator: its engine has stalled, or an alarm holds it.
-		isRollback := situation.IsRollback(status.Run)
-		awaitsRollback := isRollback || situation.PendingRollback(&status) != nil
-		if awaitsRollback && situation.EngineStalled(&status) {
+		// Do not wait for a rollback that needs the operator. A command that has a request of its own, such as cancel,
+		// waits for its effect despite an alarm.
+		if rollbackIsStalled(&status) {
 			return status, false, w.stalled(&status)
 		}
-		rollbackHeld := isRollback && situation.Held(&status)
-		if rollbackHeld && onlyWatches && event.Status != nil {
+		if onlyWatches && event.Status != nil && rollbackIsHeld(&status) {
 			return status, false, w.heldError(status)
 		}
 
@@ -87,6 +79,31 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 		}
 	}
 	return status, false, nil
+}
+
+// endAfterError returns the final status and the command's error for a watch that has ended with watchErr. latest is
+// the last status that the watch has received.
+func (w *watch) endAfterError(ctx context.Context, watchErr error, latest api.Status) (api.Status, error) {
+	if err := w.explainError(ctx, watchErr); err != nil {
+		return latest, err
+	}
+
+	// explainError returns nil only if another run has replaced the watched one. The current status shows which.
+	if now, err := w.c.Status(ctx); err == nil {
+		return now, nil
+	}
+	return latest, nil
+}
+
+// rollbackIsStalled reports whether s shows a rollback, pending or started, that a stalled engine cannot advance.
+func rollbackIsStalled(s *api.Status) bool {
+	hasRollback := situation.IsRollback(s.Run) || situation.PendingRollback(s) != nil
+	return hasRollback && situation.EngineStalled(s)
+}
+
+// rollbackIsHeld reports whether s shows a rollback that an alarm has paused.
+func rollbackIsHeld(s *api.Status) bool {
+	return situation.IsRollback(s.Run) && situation.Held(s)
 }
 
 // advanceRequest sends the command's request (w.act) if event shows that the watch is connected, and reports a request

@@ -59,15 +59,7 @@ func (w *watch) reportGone(status api.Status) error {
 	w.s.setFinalStatus(status)
 
 	// The watched run counts as failed if a retry or rollback has replaced it, and otherwise as cancelled.
-	fate := ""
-	if status.Run != nil && w.runID() != "" {
-		switch {
-		case deref(status.Run.RetryOf) == w.runID():
-			fate = "failed, and was started again"
-		case situation.IsRollback(status.Run) && !situation.IsRollback(w.last.Run):
-			fate = "is rolled back"
-		}
-	}
+	fate := w.replacementText(status.Run)
 	if fate == "" {
 		w.s.printText(func(v term.View) []string { return stamped(v, &status, goneText(v, w.last, status, w.cancel)) })
 		return wasCancelled("the watched run was cancelled")
@@ -80,6 +72,20 @@ func (w *watch) reportGone(status api.Status) error {
 		Message: "the watched run " + fate,
 		Remedy:  seeStatus,
 	}}
+}
+
+// replacementText says what has become of the watched run if current is its retry or a rollback, and is "" otherwise.
+// current may be nil.
+func (w *watch) replacementText(current *api.StatusRun) string {
+	switch {
+	case current == nil || w.runID() == "":
+		return ""
+	case deref(current.RetryOf) == w.runID():
+		return "failed, and was started again"
+	case situation.IsRollback(current) && !situation.IsRollback(w.last.Run):
+		return "is rolled back"
+	}
+	return ""
 }
 
 // reportEnd prints the result of the run that has ended in status. It returns an error unless the run succeeded.
@@ -120,26 +126,8 @@ func unhealthy(why string) error {
 // failedLeader detects that the watched upgrade failed because the new version failed as the cluster's leader. It then
 // prints the failure, and returns it with the automatic rollback that follows; otherwise it returns nil, nil.
 func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.StatusBack, failure *api.Refusal) {
-	if s.Run == nil || situation.IsRollback(w.last.Run) {
-		return nil, nil
-	}
-
-	var text string
-	pending := situation.PendingRollback(&s)
-	switch {
-	case pending != nil && deref(s.Run.Reason) == reasons.LeaderFailed:
-		rollback = pending
-		text = deref(s.FinalState)
-	case situation.IsRollback(s.Run):
-		// The rollback has already replaced the upgrade in the status, so only the history has the failure.
-		history, _ := w.c.History(ctx) // without it, the watch reports only the rollback
-		i := slices.IndexFunc(history, func(e tracking.Ending) bool { return e.ID == w.runID() })
-		if i < 0 || history[i].Reason != reasons.LeaderFailed {
-			return nil, nil
-		}
-		rollback = &api.StatusBack{Run: s.Run.ID, To: s.Run.To}
-		text = history[i].Text
-	default:
+	rollback, text := w.findLeaderFailure(ctx, &s)
+	if rollback == nil {
 		return nil, nil
 	}
 
@@ -147,6 +135,28 @@ func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.S
 		return stamped(v, &s, term.Wrap("", "  ", v.Sign(false, term.Clean(text)), v.Width))
 	})
 	return rollback, &api.Refusal{Kind: api.Conflict, Reason: reasons.LeaderFailed, Message: text, Remedy: seeStatus}
+}
+
+// findLeaderFailure returns the automatic rollback and the description of the failure, if the watched upgrade has ended
+// because the new version failed as the leader. Otherwise rollback is nil.
+func (w *watch) findLeaderFailure(ctx context.Context, s *api.Status) (rollback *api.StatusBack, text string) {
+	if s.Run == nil || situation.IsRollback(w.last.Run) {
+		return nil, ""
+	}
+	if pending := situation.PendingRollback(s); pending != nil && deref(s.Run.Reason) == reasons.LeaderFailed {
+		return pending, deref(s.FinalState)
+	}
+	if !situation.IsRollback(s.Run) {
+		return nil, ""
+	}
+
+	// A rollback has already replaced the upgrade in the status, so only the history has the failure.
+	history, _ := w.c.History(ctx) // without it, the watch reports only the rollback
+	i := slices.IndexFunc(history, func(e tracking.Ending) bool { return e.ID == w.runID() })
+	if i < 0 || history[i].Reason != reasons.LeaderFailed {
+		return nil, ""
+	}
+	return &api.StatusBack{Run: s.Run.ID, To: s.Run.To}, history[i].Text
 }
 
 // settleTime is how long a watch waits for the status to settle after a run has ended.

@@ -28,12 +28,10 @@ func (w *watch) awaitVerdict(ctx context.Context, s api.Status) (api.Status, err
 	for time.Since(began) < maxVerdictWait {
 		if situation.AwaitsVerdict(&s) {
 			lastPendingAt = time.Now()
-		} else {
-			// The verdict is in. After a bad one, give the leader a moment to raise its alarm.
-			awaitsAlarm := alarmMayFollow(&s) && time.Since(lastPendingAt) <= settleTime
-			if !awaitsAlarm {
-				break
-			}
+		} else if !alarmMayFollow(&s) {
+			break // the verdict is in, and no alarm is outstanding
+		} else if time.Since(lastPendingAt) > settleTime {
+			break // the verdict is bad, but the leader has had its moment to raise the alarm
 		}
 
 		if err := wait.For(ctx, settleTime/6); err != nil {

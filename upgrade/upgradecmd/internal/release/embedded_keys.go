@@ -29,31 +29,39 @@ func examine(d *publish.Draft, r *feedResult, files []archive.PackFile, servers 
 		if !slices.Contains(servers, f.Name) {
 			continue
 		}
-
-		hasLibrary, err := read(f, guard.CanAnswer)
-		if err != nil {
+		if err := examineBinary(d, r, f); err != nil {
 			return err
-		}
-		if !hasLibrary {
-			if isPlainGo(f) {
-				r.Warnings = append(r.Warnings, f.Name+" was built without this library: servers reject it, "+
-					"unless it starts a binary that has the library")
-			} else {
-				r.Notes = append(r.Notes, f.Name+" was not examined for this library and the signing keys: "+opaque)
-			}
-			continue
-		}
-
-		keys, err := read(f, keysIn)
-		if err != nil {
-			return err
-		}
-		d.Embedded = commonKeys(d.Embedded, keys.ids)
-		if keys.outsideAssets {
-			d.HasKey = true
 		}
 	}
 	return requireLibrary(files, servers)
+}
+
+// examineBinary narrows the keys in d to those that the server binary f embeds too. If this library is not found in f,
+// it adds a warning or a note to r instead.
+func examineBinary(d *publish.Draft, r *feedResult, f archive.PackFile) error {
+	hasLibrary, err := read(f, guard.CanAnswer)
+	if err != nil {
+		return err
+	}
+	if !hasLibrary {
+		if isPlainGo(f) {
+			r.Warnings = append(r.Warnings, f.Name+" was built without this library: servers reject it, "+
+				"unless it starts a binary that has the library")
+		} else {
+			r.Notes = append(r.Notes, f.Name+" was not examined for this library and the signing keys: "+opaque)
+		}
+		return nil
+	}
+
+	keys, err := read(f, keysIn)
+	if err != nil {
+		return err
+	}
+	d.Embedded = commonKeys(d.Embedded, keys.ids)
+	if keys.outsideAssets {
+		d.HasKey = true
+	}
+	return nil
 }
 
 // commonKeys returns the sorted IDs that are both in common and in found. A nil common means that found is from the

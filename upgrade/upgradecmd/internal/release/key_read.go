@@ -108,30 +108,39 @@ func unlockKey(ctx context.Context, s *Session, name, text string, several bool)
 	}
 
 	key, err := archive.ParsePrivateKey(text, password)
-	if !errors.Is(err, archive.ErrPassword) {
-		// Either the key is unlocked, or no password would help.
-		var bad *archive.Error
-		if errors.As(err, &bad) {
-			bad.Name = name
-			bad.Detail = "contains no usable key: " + bad.Detail
-		}
+	if !errors.Is(err, archive.ErrPassword) { // the key is unlocked, or no password would help
+		nameUnusableKey(err, name)
 		return key, err
 	}
 
-	// The password is missing or wrong. A wrong one leads to a prompt only if it may belong to another key.
-	mayPromptInstead := several && s.Interactive
-	if password != "" && !mayPromptInstead {
+	// The password is missing or wrong.
+	switch {
+	case s.Interactive && password == "":
+		return promptAndUnlock(ctx, s, name, text)
+	case s.Interactive && several: // the given password may belong to another key
+		return promptAndUnlock(ctx, s, name, text)
+	case password != "":
 		return key, wrongPassword(source, password)
 	}
-	if !s.Interactive {
-		return key, cli.Usagef("the key is encrypted and there is no terminal: " +
-			"use --password-file FILE or --password-env NAME")
-	}
+	return key, cli.Usagef("the key is encrypted and there is no terminal: " +
+		"use --password-file FILE or --password-env NAME")
+}
 
+// nameUnusableKey amends err, if it is an [archive.Error], to say that name contains no usable key.
+func nameUnusableKey(err error, name string) {
+	var bad *archive.Error
+	if errors.As(err, &bad) {
+		bad.Name = name
+		bad.Detail = "contains no usable key: " + bad.Detail
+	}
+}
+
+// promptAndUnlock asks for the password of the key name, and decrypts the key's text with it.
+func promptAndUnlock(ctx context.Context, s *Session, name, text string) (archive.PrivateKey, error) {
 	s.Progress("")
 	typed, err := s.AskSecret(ctx, "Password of "+term.Clean(name)+": ")
 	if err != nil {
-		return key, err
+		return archive.PrivateKey{}, err
 	}
 	s.Progress("decrypting the key")
 	return archive.ParsePrivateKey(text, typed)

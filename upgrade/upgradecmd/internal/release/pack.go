@@ -239,27 +239,35 @@ func packConfig(s *Session, args []string, short bool) (*archive.PackConfig, str
 	if short {
 		return config, out, nil, setExpiryAndFormat(s, config, out)
 	}
+	leftOut, err := collectPackFiles(s, config, args, out)
+	return config, out, leftOut, err
+}
 
-	// Collect the files. GoReleaser's dist directory also provides the product and version.
+// collectPackFiles adds the files that args select to config, and applies the flags that depend on them. out is the
+// output path. It returns the excluded files.
+func collectPackFiles(s *Session, config *archive.PackConfig, args []string, out string) ([]publish.LeftOut, error) {
+	// GoReleaser's dist directory also provides the product and version.
+	manifest := &config.Manifest
 	collected := packer{out: out, servers: s.serverNames(manifest.Product)}
 	argErr := collected.addAll(args)
 	config.Files = collected.files
 	manifest.Product = cmp.Or(manifest.Product, collected.dist.Project)
 	manifest.Version = cmp.Or(manifest.Version, collected.dist.Version)
 
-	// Report argErr last, after any error in the flags. The exception is a flag that may be missing only because the
-	// faulty argument was to provide its value.
+	// A faulty argument is reported first if it may have been meant to provide the value of a missing flag.
 	reliesOnArgs := slices.ContainsFunc(args, publish.IsDist) || manifest.Version == ""
 	if argErr != nil && reliesOnArgs {
-		return config, out, nil, argErr
+		return nil, argErr
 	}
+
+	// Otherwise, an error in the flags takes precedence.
 	if err := requirePackFlags(s, manifest, out); err != nil {
-		return config, out, nil, err
+		return nil, err
 	}
 	if err := setExpiryAndFormat(s, config, out); err != nil {
-		return config, out, nil, err
+		return nil, err
 	}
-	return config, out, collected.left, argErr
+	return collected.left, argErr
 }
 
 // requirePackFlags returns an error for the first setting that is missing, and that only the short form could derive.

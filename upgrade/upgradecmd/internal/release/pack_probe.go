@@ -116,22 +116,26 @@ func (t *probe) server(p archive.Platform, files []archive.PackFile) (found arch
 	case ok && len(others) > 0:
 		t.note("there are two builds for %s: servers use %s, and %s is only included", p, path.Base(found.Name),
 			strings.Join(others, ", "))
-	case ok:
-		// The server binary is the only build.
-	case p.Variant != "":
-		// The plain build has the server binary.
-	case len(others) > 0:
-		t.note("servers look for %[1]s, and use %[2]s only if their binary has that name: "+
-			"pack it as bin/%[3]s/%[1]s=FILE",
-			t.names[0], others[0], p)
-	case len(files) == 1:
-		t.note("servers look for %s, and use %s only if their binary has that name", t.names[0],
-			path.Base(files[0].Name))
-	default:
-		t.note("servers look for %s, which is missing for %s: a server needs a file named like its binary",
-			t.names[0], p)
+	case !ok && p.Variant == "": // a variant needs no server binary, because the plain build has it
+		t.noteMissingServer(p, files, others)
 	}
 	return found, ok
+}
+
+// noteMissingServer adds a note that none of files, those for the platform p, is named like the server binary.
+// candidates are the names among them that suggest a build of it.
+func (t *probe) noteMissingServer(p archive.Platform, files []archive.PackFile, candidates []string) {
+	wanted := t.names[0]
+	switch {
+	case len(candidates) > 0:
+		t.note("servers look for %[1]s, and use %[2]s only if their binary has that name: "+
+			"pack it as bin/%[3]s/%[1]s=FILE",
+			wanted, candidates[0], p)
+	case len(files) == 1:
+		t.note("servers look for %s, and use %s only if their binary has that name", wanted, path.Base(files[0].Name))
+	default:
+		t.note("servers look for %s, which is missing for %s: a server needs a file named like its binary", wanted, p)
+	}
 }
 
 // buildSuffix matches the suffixes that builds and backups add to the name of a binary.
@@ -171,33 +175,50 @@ func (t *probe) queryVersion(ctx context.Context, f archive.PackFile) error {
 	defer r.Close()
 	name := path.Base(f.Name)
 
-	// Copy the binary, and search it for the probe on the way.
 	copied, err := os.CreateTemp("", "pack-*")
 	if err != nil {
 		return t.noteNotProbed(name, err)
 	}
 	defer os.Remove(copied.Name())
-	hasProbe, err := guard.CanAnswer(io.TeeReader(r, copied))
-	if err == nil {
-		_, err = io.Copy(copied, r) // the part that the search has not read
-	}
-	if err := cmp.Or(err, copied.Chmod(0o700), copied.Close()); err != nil {
+	hasProbe, err := copyAndFindProbe(copied, r)
+	if err != nil {
 		return t.noteNotProbed(name, err)
 	}
 
 	// A binary that does not support the probe is not run, because it would start as an ordinary server.
 	if !hasProbe {
-		if isPlainGo(f) {
-			t.warn("%s was not probed: its main does not seem to call httpserver.New, daemon.New or upgrade.Probe. "+
-				"Servers reject the archive without that call", name)
-		} else {
-			t.note("%s was not probed: %s. Servers reject the archive unless its main calls httpserver.New, "+
-				"daemon.New or upgrade.Probe", name, opaque)
-		}
+		t.reportMissingProbe(f)
 		return nil
 	}
+	return t.runProbe(ctx, name, copied.Name())
+}
 
-	answer, err := guard.Ask(ctx, copied.Name(), probeTimeout)
+// copyAndFindProbe copies binary to the file to, which it makes executable and closes. It reports whether the binary
+// supports the probe.
+func copyAndFindProbe(to *os.File, binary io.Reader) (bool, error) {
+	hasProbe, err := guard.CanAnswer(io.TeeReader(binary, to))
+	if err == nil {
+		_, err = io.Copy(to, binary) // the part that the search has not read
+	}
+	return hasProbe, cmp.Or(err, to.Chmod(0o700), to.Close())
+}
+
+// reportMissingProbe tells the release author that the probe was not found in the binary f. That is a warning for a
+// plain Go binary, and only a note for others, in which the search may miss it.
+func (t *probe) reportMissingProbe(f archive.PackFile) {
+	name := path.Base(f.Name)
+	if isPlainGo(f) {
+		t.warn("%s was not probed: its main does not seem to call httpserver.New, daemon.New or upgrade.Probe. "+
+			"Servers reject the archive without that call", name)
+		return
+	}
+	t.note("%s was not probed: %s. Servers reject the archive unless its main calls httpserver.New, "+
+		"daemon.New or upgrade.Probe", name, opaque)
+}
+
+// runProbe runs executable, a copy of the binary name, and compares its answer with the manifest.
+func (t *probe) runProbe(ctx context.Context, name, executable string) error {
+	answer, err := guard.Ask(ctx, executable, probeTimeout)
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)

@@ -233,33 +233,41 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 // publishConfig returns the settings for publishing a release with the given version: those of signingConfig, and how
 // a new feed numbers its releases. It may add a note to the command's output r.
 func publishConfig(ctx context.Context, s *Session, releaseVersion string, r *feedResult) (publish.Config, error) {
-	newFeed := cli.FlagBool(s.Cmd, "new")
-	derivesCounters := !s.Cmd.Flags().Changed("counter")
-	hasHighest := s.Cmd.Flags().Changed("highest-counter")
-	highest, _ := s.Cmd.Flags().GetUint64("highest-counter")
-
-	takesHighest := newFeed && derivesCounters
-	switch {
-	case hasHighest && !takesHighest:
-		return publish.Config{}, cli.Usagef("--highest-counter requires --new and cannot be combined with --counter")
-	case highest > publish.MaxCounterBase:
-		return publish.Config{}, cli.Usagef(
-			"--highest-counter %d is too high to derive counters from versions; use --counter", highest)
-	case takesHighest && !hasHighest:
-		r.Notes = append(r.Notes, "counters are derived from versions; if a server has installed a higher counter, "+
-			"recreate the feed with --highest-counter")
+	highest, err := highestCounter(s, r)
+	if err != nil {
+		return publish.Config{}, err
 	}
 
 	config, err := signingConfig(ctx, s)
 	if err != nil {
 		return config, err
 	}
-	config.New = newFeed
+	config.New = cli.FlagBool(s.Cmd, "new")
 	config.First = releaseVersion
-	if derivesCounters {
+	if !s.Cmd.Flags().Changed("counter") { // counters are derived from versions
 		config.CounterBase = &highest
 	}
 	return config, nil
+}
+
+// highestCounter validates and returns --highest-counter, which applies to a new feed that derives its counters from
+// versions. If such a feed lacks the flag, it adds a note to the command's output r.
+func highestCounter(s *Session, r *feedResult) (uint64, error) {
+	flags := s.Cmd.Flags()
+	applies := cli.FlagBool(s.Cmd, "new") && !flags.Changed("counter")
+	given := flags.Changed("highest-counter")
+	highest, _ := flags.GetUint64("highest-counter")
+
+	switch {
+	case given && !applies:
+		return 0, cli.Usagef("--highest-counter requires --new and cannot be combined with --counter")
+	case highest > publish.MaxCounterBase:
+		return 0, cli.Usagef("--highest-counter %d is too high to derive counters from versions; use --counter", highest)
+	case applies && !given:
+		r.Notes = append(r.Notes, "counters are derived from versions; if a server has installed a higher counter, "+
+			"recreate the feed with --highest-counter")
+	}
+	return highest, nil
 }
 
 // needsChannel reports whether the author must choose the channel of d, because its version does not show whether it

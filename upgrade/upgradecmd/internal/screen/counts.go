@@ -106,21 +106,16 @@ func censusOf(s *api.Status) census {
 
 // statesText formats the number of members in each state, such as "3 done, 1 in flight, 5 pending".
 func (c census) statesText() string {
-	// All steps of a member's turn count as the one state "in flight". Unresponsive members are appended at the end.
-	remaining := maps.Clone(c.states)
-	maps.DeleteFunc(remaining, func(state string, _ int) bool {
-		return situation.InFlight(state) || state == preparing || state == "silent"
-	})
-	remaining["in flight"] = c.inFlight
+	states := c.mergedStates()
 
-	// The usual states come first, in a fixed order. keys lists them again, so each state is deleted once it is printed.
-	order := slices.Concat([]string{"done", "in flight", "pending", "skipped", "failed"}, remaining.keys())
+	// The usual states come first, in a fixed order.
+	usual := []string{"done", "in flight", "pending", "skipped", "failed"}
+	others := slices.DeleteFunc(states.keys(), func(state string) bool { return slices.Contains(usual, state) })
 	var parts []string
-	for _, state := range order {
-		if remaining[state] > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", remaining[state], state))
+	for _, state := range slices.Concat(usual, others) {
+		if states[state] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", states[state], state))
 		}
-		delete(remaining, state)
 	}
 
 	text := strings.Join(parts, ", ")
@@ -128,6 +123,17 @@ func (c census) statesText() string {
 		text += fmt.Sprintf("; %d not answering", c.silent)
 	}
 	return strings.TrimPrefix(text, "; ")
+}
+
+// mergedStates returns the number of members in each state, with all steps of a member's turn as the one state "in
+// flight". It omits the state "silent", for which c.silent stands.
+func (c census) mergedStates() counts {
+	states := maps.Clone(c.states)
+	maps.DeleteFunc(states, func(state string, _ int) bool {
+		return situation.InFlight(state) || state == preparing || state == "silent"
+	})
+	states["in flight"] = c.inFlight
+	return states
 }
 
 // zoneParts returns the progress of each zone, starting with those being upgraded. Outside a run, it returns their

@@ -76,21 +76,25 @@ func SilentLines(v term.View, last *api.Status, silent time.Duration) []string {
 		return []string{"The new leader may hang. Make sure that " + term.Clean(w.Member) + " runs, and can lead."}
 	}
 
-	// In a cluster, name the member only if it is unambiguous, and some member was being upgraded.
 	id := SilentID(last)
-	who := "the server"
-	if !situation.Single(last) {
-		if id == "" {
-			who = "a member"
-		} else if len(situation.InFlightIDs(last)) > 0 {
-			who = term.Clean(id)
-		}
-	}
 	return []string{
 		fmt.Sprintf("If %s hangs on %s, roll back to %s on its machine:",
-			who, term.Clean(last.Run.To), term.Clean(last.Run.From)),
+			silentSubject(last, id), term.Clean(last.Run.To), term.Clean(last.Run.From)),
 		"  " + PutBackOn(v, last, id),
 	}
+}
+
+// silentSubject returns the words for the member that may hang. id is the result of [SilentID] for the status last.
+func silentSubject(last *api.Status, id string) string {
+	switch {
+	case situation.Single(last):
+		return "the server"
+	case id == "": // it is ambiguous which one
+		return "a member"
+	case len(situation.InFlightIDs(last)) == 0: // no member was being upgraded, so id is only the one that answered
+		return "the server"
+	}
+	return term.Clean(id)
 }
 
 // SilentID guesses which member hangs when no server responds any more, so that recovery advice can name its machine.

@@ -32,10 +32,10 @@ func rank(m *api.StatusMember) int {
 	return 2
 }
 
-// fit selects the members to show in n lines, if limited is set. It prefers failed, upgrading and unhealthy members,
-// and reserves one line for a summary of the rest.
-func fit(all []api.StatusMember, n int, limited bool) (shown, rest []api.StatusMember) {
-	if !limited || len(all) <= n {
+// fit selects the members to show in n lines. It prefers failed, upgrading and unhealthy members, and reserves one line
+// for a summary of the rest.
+func fit(all []api.StatusMember, n int) (shown, rest []api.StatusMember) {
+	if len(all) <= n {
 		return all, nil
 	}
 	rows := max(n-1, 1)

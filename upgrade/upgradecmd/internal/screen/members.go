@@ -115,17 +115,13 @@ func memberLines(v term.View, s *api.Status, limit int) []string {
 		return stagingLines(v, s)
 	}
 
-	// Divide the lines between the table and the members' messages below it. In an upgrade in waves, many members have
-	// a message, so those get only the lines that the table leaves, but at least maxParts.
-	tableLines := limit
-	messageLines := math.MaxInt
-	if limit > 0 && s.Waves != nil {
-		leftByTable := limit - 1 - len(s.Members)
-		messageLines = min(len(messages(v, s, s.Members)), max(leftByTable, maxParts))
-		tableLines = max(limit-messageLines, minRows+2) // with the heading, and the line that counts the others
+	members := inUpgradeOrder(s.Members)
+	if limit <= 0 {
+		return append(memberTable(v, s, members), messages(v, s, members)...)
 	}
 
-	shown, rest := fit(inUpgradeOrder(s.Members), tableLines-1, limit > 0) // one line is the heading
+	tableLines, messageLines := divideMemberLines(v, s, limit)
+	shown, rest := fit(members, tableLines-1) // one line is the heading
 	lines := memberTable(v, s, shown)
 	if len(rest) > 0 {
 		lines = append(lines, "   ... and "+restText(rest))
@@ -133,6 +129,19 @@ func memberLines(v term.View, s *api.Status, limit int) []string {
 
 	notes := messages(v, s, shown)
 	return append(lines, notes[:min(len(notes), messageLines)]...)
+}
+
+// divideMemberLines divides limit lines between the table of members and their messages below it.
+func divideMemberLines(v term.View, s *api.Status, limit int) (tableLines, messageLines int) {
+	if s.Waves == nil { // few members have a message, so all are shown
+		return limit, math.MaxInt
+	}
+
+	// In waves, many members have a message. Those get only the lines that the table leaves, but at least maxParts.
+	leftByTable := limit - 1 - len(s.Members)
+	messageLines = min(len(messages(v, s, s.Members)), max(leftByTable, maxParts))
+	const minTable = minRows + 2 // with the heading, and the line that counts the others
+	return max(limit-messageLines, minTable), messageLines
 }
 
 // wideScreen is the width from which tables have additional columns.

@@ -23,50 +23,61 @@ func stepText(v term.View, s *api.Status, st situation.Step) (command, text stri
 	return command, "on " + term.Clean(st.Member) + ": " + text
 }
 
+const (
+	stepIndent      = "       "
+	stepCommentMark = "  # "
+)
+
 // StepLines formats the suggested next steps, with each command's purpose as a shell comment.
 func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []string) {
-	const indent = "       "
-	const commentMark = "  # "
-	fitsOneLine := func(commandWidth int, text string) bool {
-		return v.Plain || len(indent)+commandWidth+len(commentMark)+term.Width(text) <= v.Width
-	}
-
-	// Align the comments after the longest command that fits on one line together with its comment.
-	column := 0
-	for _, step := range steps {
-		command, text := stepText(v, s, step)
-		if fitsOneLine(len(command), text) {
-			column = max(column, len(command))
-		}
-	}
+	column := stepCommentColumn(v, s, steps)
 
 	wrappedLocalStep := false // an earlier step for one member's machine has taken several lines
 	for i, step := range steps {
-		label := stepLabel(s, steps, i, indent)
+		label := stepLabel(s, steps, i, stepIndent)
 		command, text := stepText(v, s, step)
 		local := step.Member != ""
 
 		switch {
 		case command == "": // a manual step
-			lines = append(lines, term.Wrap(label, indent, text, v.Width)...)
-		case fitsOneLine(max(column, len(command)), text):
-			lines = append(lines, label+term.Pad(command, column)+commentMark+text)
-		case fitsOneLine(len(command), text):
-			lines = append(lines, label+command+commentMark+text)
+			lines = append(lines, term.Wrap(label, stepIndent, text, v.Width)...)
+		case stepFitsLine(v, max(column, len(command)), text): // with the comment aligned
+			lines = append(lines, label+term.Pad(command, column)+stepCommentMark+text)
+		case stepFitsLine(v, len(command), text):
+			lines = append(lines, label+command+stepCommentMark+text)
 		case v.Brief && local && wrappedLocalStep:
 			// Omit this step, since a brief screen has space for only one such step.
 		case v.Brief && !conditional(s, step) && !partial(s, step):
 			// The command is safe to run without its comment.
 			lines = append(lines, commandLines(v, label, command)...)
 		default:
-			comment := term.Wrap(indent+commentMark, indent+commentMark, text, v.Width)
-			lines = slices.Concat(lines, commandLines(v, label, command), comment)
+			const prefix = stepIndent + stepCommentMark
+			lines = slices.Concat(lines, commandLines(v, label, command), term.Wrap(prefix, prefix, text, v.Width))
 			if local {
 				wrappedLocalStep = true
 			}
 		}
 	}
 	return lines
+}
+
+// stepCommentColumn returns the width to which commands are padded, so that their comments align: that of the longest
+// command that fits on one line together with its comment.
+func stepCommentColumn(v term.View, s *api.Status, steps []situation.Step) int {
+	column := 0
+	for _, step := range steps {
+		command, text := stepText(v, s, step)
+		if stepFitsLine(v, len(command), text) {
+			column = max(column, len(command))
+		}
+	}
+	return column
+}
+
+// stepFitsLine reports whether a command of the given width and its comment fit on one line. In plain output, they
+// always do.
+func stepFitsLine(v term.View, commandWidth int, comment string) bool {
+	return v.Plain || len(stepIndent)+commandWidth+len(stepCommentMark)+term.Width(comment) <= v.Width
 }
 
 // stepLabel returns the label that precedes steps[i], or indent if it has none.

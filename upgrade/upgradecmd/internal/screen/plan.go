@@ -34,20 +34,24 @@ func PlanText(v term.View, p *api.PlanReport, file string) []string {
 		lines = append(lines, ProblemLines(v, p.Problems)...)
 	}
 	lines = append(lines, "")
+	return append(lines, planConclusion(v, p, file)...)
+}
 
-	// End with the next command.
-	if !p.Ready {
-		again := []string{"plan"}
+// planConclusion says whether the plan can start, and suggests the next command. file is the archive argument, or "".
+func planConclusion(v term.View, p *api.PlanReport, file string) []string {
+	if p.Ready {
+		start := "start"
 		if file != "" {
-			again = append(again, file)
+			start = file
 		}
-		return append(lines, "Not ready. Nothing was changed.", AgainLine(v, p.Problems, again...))
+		return []string{"Ready. Nothing was changed.", "Run it:  " + v.Hint(start, "--plan", p.ID)}
 	}
-	start := "start"
+
+	again := []string{"plan"}
 	if file != "" {
-		start = file
+		again = append(again, file)
 	}
-	return append(lines, "Ready. Nothing was changed.", "Run it:  "+v.Hint(start, "--plan", p.ID))
+	return []string{"Not ready. Nothing was changed.", AgainLine(v, p.Problems, again...)}
 }
 
 // planHead returns the heading of a plan: its ID, its versions, and the size and pace of the cluster.

@@ -70,30 +70,36 @@ func (d *Digest) Status(s *api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false
 	}
-	waves := s.Waves
-	byWave := waves != nil && len(waves.Sizes) <= maxReportedWaves
-
-	// Record how many tenths or quarters of the members are complete.
-	parts := 10
-	if byWave {
-		parts = 4
+	if s.Waves == nil || len(s.Waves.Sizes) > maxReportedWaves {
+		return d.progressLine(s, 10)
 	}
+
+	// Record the progress even if the line of a new wave replaces it.
+	line, due := d.progressLine(s, 4)
+	if s.Waves.Current > d.wave && s.Waves.Current <= len(s.Waves.Sizes) {
+		d.wave = s.Waves.Current
+		return newWaveLine(s), true
+	}
+	return line, due
+}
+
+// progressLine divides the members into equal parts, and records how many of those are complete. It returns a summary
+// of the progress, which is due if a further part is complete.
+func (d *Digest) progressLine(s *api.Status, parts int) (line tracking.Line, due bool) {
 	complete := parts * (s.Progress.Done + s.Progress.Skipped) / max(s.Progress.Total, 1)
-	advanced := complete > d.part
-	if advanced {
+	if complete > d.part {
 		d.part = complete
+		due = complete < parts // the end of the run is reported by its result instead
 	}
+	return tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}, due
+}
 
-	newWave := byWave && waves.Current > d.wave && waves.Current <= len(waves.Sizes)
-	if newWave {
-		d.wave = waves.Current
-		size := humanize.Count(waves.Sizes[waves.Current-1], "member", "members")
-		text := fmt.Sprintf("%s: %s; %d done%s", waveText(waves), size, s.Progress.Done, leftSuffix(s))
-		return tracking.Line{At: s.ObservedAt, Type: "wave", Text: text}, true
-	}
-
-	line := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}
-	return line, advanced && complete < parts // the end of the run is reported by its result instead
+// newWaveLine returns the line that announces the current wave of s.
+func newWaveLine(s *api.Status) tracking.Line {
+	waves := s.Waves
+	size := humanize.Count(waves.Sizes[waves.Current-1], "member", "members")
+	text := fmt.Sprintf("%s: %s; %d done%s", waveText(waves), size, s.Progress.Done, leftSuffix(s))
+	return tracking.Line{At: s.ObservedAt, Type: "wave", Text: text}
 }
 
 // progressSummary describes the progress of a large run on one line.

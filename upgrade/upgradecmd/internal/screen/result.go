@@ -64,37 +64,51 @@ func resultLines(v term.View, s *api.Status, sit situation.Situation) []string {
 func finishedText(v term.View, s *api.Status) string {
 	run := cmp.Or(s.Run, &api.StatusRun{})
 	members := outcomesOf(s, run)
-	tolerated := len(situation.Tolerated(s))
-	allSkipped := s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
-	unchanged := allSkipped && tolerated == 0 // a tolerated failure counts as skipped, too
-
 	text := "finished: "
 	if situation.IsRollback(run) {
-		if unchanged && len(members.done) == len(s.Members) {
+		if replacedNothing(s) && len(members.done) == len(s.Members) {
 			return "nothing left to roll back: " + RunningText(s) + "."
 		}
 		text = "rolled back: "
 	}
 
-	// Say which version runs where.
-	text += Product(s) + " " + VersionText(run.To)
-	if unchanged {
-		text += " was already running"
+	text += reachedVersionText(s, run, members.done) + exceptionsText(s, run, members)
+	if s.Leader != nil && !situation.Single(s) {
+		text += ". Leader: " + NamesOf(s, []string{term.Clean(s.Leader.Member)}, "")
 	}
-	if !situation.Single(s) && len(members.done) > 0 {
-		text += " on " + CountOf(s, members.done)
-	}
-	if unchanged {
-		text += "; nothing was replaced"
-	} else if run.StartedAt != nil && run.FinishedAt != nil {
-		text += " in " + term.TookText(run.FinishedAt.Sub(*run.StartedAt))
+	return text + "." + commitText(v, s, run)
+}
+
+// replacedNothing reports whether the finished run has skipped all members, and none of them because of a failure.
+func replacedNothing(s *api.Status) bool {
+	allSkipped := s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
+	return allSkipped && len(situation.Tolerated(s)) == 0 // a tolerated failure counts as skipped, too
+}
+
+// reachedVersionText says that the version of the finished run is running on the members done, and how long that took.
+func reachedVersionText(s *api.Status, run *api.StatusRun, done []string) string {
+	version := Product(s) + " " + VersionText(run.To)
+	where := ""
+	if !situation.Single(s) && len(done) > 0 {
+		where = " on " + CountOf(s, done)
 	}
 
-	// Name the exceptions.
+	switch {
+	case replacedNothing(s):
+		return version + " was already running" + where + "; nothing was replaced"
+	case run.StartedAt != nil && run.FinishedAt != nil:
+		return version + where + " in " + term.TookText(run.FinishedAt.Sub(*run.StartedAt))
+	}
+	return version + where
+}
+
+// exceptionsText continues the summary of a finished run with the members that it has left out, or returns "".
+func exceptionsText(s *api.Status, run *api.StatusRun, members outcomes) string {
+	text := ""
 	if len(run.Forgotten) > 0 {
 		text += ", without " + NamesOf(s, Cleaned(run.Forgotten), " ")
 	}
-	if tolerated > 0 {
+	if tolerated := len(situation.Tolerated(s)); tolerated > 0 {
 		text += fmt.Sprintf(", but %d failed", tolerated)
 	}
 	if len(members.skipped) > 0 {
@@ -103,11 +117,7 @@ func finishedText(v term.View, s *api.Status) string {
 	if len(members.behind) > 0 {
 		text += ". Not upgraded: " + NamesOf(s, members.behind, " ")
 	}
-
-	if s.Leader != nil && !situation.Single(s) {
-		text += ". Leader: " + NamesOf(s, []string{term.Clean(s.Leader.Member)}, "")
-	}
-	return text + "." + commitText(v, s, run)
+	return text
 }
 
 // outcomes sorts the members of a finished run by what became of them.
@@ -168,37 +178,45 @@ func MemberIDs(s *api.Status, members []api.StatusMember) string {
 
 // failedLines describes a failed run: its cause, the failed binary's output, and the versions that now run.
 func failedLines(v term.View, s *api.Status) []string {
+	summary := failureSummary(v, s)
+	lines := term.Wrap(v.Sign(false, "failed: "), "  ", summary, v.Width)
+	if !v.Brief {
+		lines = append(lines, memberErrorLines(v, s, summary)...)
+	}
+	if failed := failedIDs(s); len(failed) > 1 {
+		lines = append(lines, Row(v, "failed", NamesOf(s, failed, " "))...)
+	}
+	return slices.Concat(lines, outputLines(*s), Row(v, "now", RunningText(s)))
+}
+
+// failureSummary states the cause of a failed run, and whether clients are still served.
+func failureSummary(v term.View, s *api.Status) string {
 	text := ServerText(v, situation.Failure(s))
 	if s.Run != nil && deref(s.Run.Reason) != "" {
 		text += " (" + term.Clean(*s.Run.Reason) + ")"
 	}
-
 	text += "."
 
-	// Say whether clients are still served.
 	serving := situation.CountServing(s)
 	if !situation.Single(s) {
 		text += " " + serving.String() + "."
 	} else if serving.Count == 1 {
 		text += " The server is up."
 	}
-	lines := term.Wrap(v.Sign(false, "failed: "), "  ", text, v.Width)
+	return text
+}
 
-	// Add the errors of failed members, unless the cause above quotes them.
+// memberErrorLines returns a row for the error of each failed member, unless summary already quotes it.
+func memberErrorLines(v term.View, s *api.Status, summary string) (lines []string) {
 	for _, m := range s.Members {
-		if v.Brief || m.State != string(tracking.TurnFailed) {
+		if m.State != string(tracking.TurnFailed) {
 			continue
 		}
-		message := term.Clean(deref(m.Message))
-		if !strings.Contains(text, message) {
+		if message := term.Clean(deref(m.Message)); !strings.Contains(summary, message) {
 			lines = append(lines, Row(v, "error", term.Clean(m.ID)+": "+message)...)
 		}
 	}
-
-	if failed := failedIDs(s); len(failed) > 1 {
-		lines = append(lines, Row(v, "failed", NamesOf(s, failed, " "))...)
-	}
-	return slices.Concat(lines, outputLines(*s), Row(v, "now", RunningText(s)))
+	return lines
 }
 
 // outputLines shows the last output of the failed binary, from one member that reports it. Lines are not
