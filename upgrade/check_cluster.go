@@ -128,19 +128,9 @@ func checkQuorum(v *decide.View, opt CheckOptions) []Check {
 	if slices.ContainsFunc(included, func(m cluster.Member) bool { return !m.Healthy }) {
 		quorum.Title = strings.TrimSuffix(quorum.Title, ".") + ", once the others answer."
 	}
-	if len(opt.Forget) == 0 {
-		return checks
-	}
 
-	// Test whether a run could start if exactly the excluded members were down. Another check reports unhealthy ones.
-	assumed := *v
-	assumed.Members = slices.Clone(v.Members)
-	for i, m := range assumed.Members {
-		assumed.Members[i].Healthy = !slices.Contains(opt.Forget, string(m.ID))
-	}
-	err := assumed.Startable(decide.Launch{Forget: opt.Forget})
-	var refusal *Refusal
-	if !errors.As(err, &refusal) {
+	refusal := refusalWithoutExcluded(*v, opt.Forget)
+	if refusal == nil {
 		return checks
 	}
 
@@ -153,6 +143,26 @@ func checkQuorum(v *decide.View, opt CheckOptions) []Check {
 	quorum.Title = problem + "."
 	quorum.Fix.Text = refusal.Remedy
 	return checks
+}
+
+// refusalWithoutExcluded returns why no run could start in v if exactly the excluded members were down. It returns nil
+// if one could, or if no member is excluded.
+func refusalWithoutExcluded(v decide.View, excluded []string) *Refusal {
+	if len(excluded) == 0 {
+		return nil
+	}
+
+	// Another check reports unhealthy members.
+	v.Members = slices.Clone(v.Members)
+	for i, m := range v.Members {
+		v.Members[i].Healthy = !slices.Contains(excluded, string(m.ID))
+	}
+
+	var refusal *Refusal
+	if errors.As(v.Startable(decide.Launch{Forget: excluded}), &refusal) {
+		return refusal
+	}
+	return nil
 }
 
 // checkLeadershipTransfer returns a check that warns if the leader cannot transfer leadership before it restarts.

@@ -217,16 +217,24 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 			continue
 		}
 
-		o.prepareRetry(ctx, err)
-		delay := backoff.Delay(failures, 50*time.Millisecond, 5*time.Second)
-		// Disabled upgrades stay so until a restart, so log only their first failure.
-		if failures == 0 || o.c.Disabled == nil {
-			o.c.Logger.Warn("upgrade step failed, retrying", "after", delay, "error", err)
-		}
+		o.backOffAfterStep(ctx, err, failures)
 		failures++
-		wait.For(ctx, delay)
 	}
 	return nil
+}
+
+// backOffAfterStep logs that a step has failed with err, and waits until it may be retried. earlier is the number of
+// steps that have failed directly before it.
+func (o *Orchestrator) backOffAfterStep(ctx context.Context, err error, earlier int) {
+	o.prepareRetry(ctx, err)
+	delay := backoff.Delay(earlier, 50*time.Millisecond, 5*time.Second)
+
+	// Disabled upgrades stay so until a restart, so their repeated failures are no news.
+	noNews := o.c.Disabled != nil && earlier > 0
+	if !noNews {
+		o.c.Logger.Warn("upgrade step failed, retrying", "after", delay, "error", err)
+	}
+	wait.For(ctx, delay)
 }
 
 // isFatal reports whether err means that the server has stopped, and no binary could be started.
@@ -367,20 +375,29 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 	}
 
 	step = o.askMembers(ctx, v, step)
-
-	// Before a run ends, query the unhealthy members, so that its result does not list a serving member as down.
-	hasEnded := step.Run.Status == tracking.Failed || step.Run.Status == tracking.Finished
-	endsRun := step.Do == decide.ActSwap && v.Run.Status == tracking.Working && hasEnded
-	if endsRun {
-		probed := *v
-		o.probeUnhealthy(ctx, &probed, peer.IsReady)
-		// Take the revised step only if it ends the run with the same status.
-		revised := decide.Next(probed)
-		if revised.Do == step.Do && revised.Run.Status == step.Run.Status {
-			return revised
-		}
+	if stepEndsRun(v, step) {
+		return o.reviseEndOfRun(ctx, *v, step)
 	}
 	return step
+}
+
+// stepEndsRun reports whether step records the run in progress in v as failed or finished.
+func stepEndsRun(v *decide.View, step decide.Step) bool {
+	if step.Do != decide.ActSwap || v.Run.Status != tracking.Working {
+		return false
+	}
+	return step.Run.Status == tracking.Failed || step.Run.Status == tracking.Finished
+}
+
+// reviseEndOfRun returns the step to take in place of end, which ends the run in v. It queries the unhealthy members,
+// so that the result does not list a serving member as down. Their answers never change the status of the run.
+func (o *Orchestrator) reviseEndOfRun(ctx context.Context, v decide.View, end decide.Step) decide.Step {
+	o.probeUnhealthy(ctx, &v, peer.IsReady)
+	revised := decide.Next(v)
+	if revised.Do == end.Do && revised.Run.Status == end.Run.Status {
+		return revised
+	}
+	return end
 }
 
 // changesServer reports whether step prepares a new binary for this server, or drains it for a restart.

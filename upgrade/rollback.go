@@ -101,63 +101,95 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 // requested rollback.
 func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt RollbackOptions) (done bool, err error) {
 	run := &v.Run
-	target := v.RollbackPlan()
-	inProgress := run.Status == tracking.Working
-
-	// The request is a repetition if a rollback is in progress, or has finished with the requested version. A repetition
-	// cannot change the options of that rollback.
-	sameTarget := opt.To == "" || opt.To == run.Archive.Version
-	finishedAlready := run.Status == tracking.Finished && sameTarget
-	repeated := run.Kind == tracking.KindRollback && (inProgress || finishedAlready)
-
-	if repeated && opt.RestoreData && !run.Rules.RestoreData {
-		return false, &Refusal{Kind: Conflict, Reason: reasons.RolledBack,
-			Message: fmt.Sprintf("the rollback %s was started without the copy of the data", run.ID),
-			Remedy: "to restore a copy after it, " +
-				"run this command on the machine of each member: put-back --restore-data"}
-	}
-	if repeated && inProgress {
-		if err := requireTarget(opt.To, target.To); err != nil {
-			return true, err
-		}
-		return true, requireSameRollout(run, opt.Rollout)
+	if repeatsRollback(run, opt.To) {
+		return o.admitRepeatedRollback(ctx, v, opt)
 	}
 
-	if inProgress { // the run is an upgrade
+	if run.Status == tracking.Working { // an upgrade, since any request repeats a rollback in progress
 		return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 			Message: fmt.Sprintf("run %s is installing %s", run.ID, decide.Title(run.Archive)),
 			Remedy:  "use rollback --now (\"now\": true), which cancels it first; or wait until it has ended"}
 	}
 	if v.Committed() {
-		return false, &Refusal{Kind: Conflict, Reason: reasons.Committed,
-			Message: fmt.Sprintf("the upgrade was committed%s at %s; no member keeps the previous binary",
-				decide.By(run.CommittedBy), run.Committed.Format(time.RFC3339)),
-			Remedy: "build the older code as a newer release, and install that"}
+		return false, refuseRollbackAfterCommit(run)
+	}
+	return false, o.checkRollbackTarget(ctx, v, opt.To)
+}
+
+// repeatsRollback reports whether a request to roll back repeats run: a rollback that is in progress, or has finished
+// with the version wanted. wanted is "" if the operator has named no version.
+func repeatsRollback(run *tracking.Run, wanted string) bool {
+	if run.Kind != tracking.KindRollback {
+		return false
+	}
+	if run.Status == tracking.Working {
+		return true
+	}
+	return run.Status == tracking.Finished && (wanted == "" || wanted == run.Archive.Version)
+}
+
+// admitRepeatedRollback decides on a request that repeats the rollback in v, which is in progress or has finished. It
+// reports done if no new run is needed. A repetition cannot change the options of that rollback.
+func (o *Orchestrator) admitRepeatedRollback(ctx context.Context, v *decide.View,
+	opt RollbackOptions) (done bool, err error) {
+	run := &v.Run
+	if opt.RestoreData && !run.Rules.RestoreData {
+		return false, &Refusal{Kind: Conflict, Reason: reasons.RolledBack,
+			Message: fmt.Sprintf("the rollback %s was started without the copy of the data", run.ID),
+			Remedy: "to restore a copy after it, " +
+				"run this command on the machine of each member: put-back --restore-data"}
 	}
 
-	// A finished rollback runs again only if some member runs another version by now.
-	if repeated && v.AllOnTarget(opt.Forget) {
+	if run.Status == tracking.Working {
+		if err := requireTarget(opt.To, v.RollbackPlan().To); err != nil {
+			return true, err
+		}
+		return true, requireSameRollout(run, opt.Rollout)
+	}
+
+	// The rollback has finished.
+	if v.Committed() {
+		return false, refuseRollbackAfterCommit(run)
+	}
+	if v.AllOnTarget(opt.Forget) {
 		return true, nil
 	}
 
-	// There must be a target. A release that was rolled back, or a newer one, is a target only by name.
+	// Some member runs another version by now, so the rollback runs again.
+	return false, o.checkRollbackTarget(ctx, v, opt.To)
+}
+
+// refuseRollbackAfterCommit returns the refusal of a rollback because run is committed.
+func refuseRollbackAfterCommit(run *tracking.Run) error {
+	return &Refusal{Kind: Conflict, Reason: reasons.Committed,
+		Message: fmt.Sprintf("the upgrade was committed%s at %s; no member keeps the previous binary",
+			decide.By(run.CommittedBy), run.Committed.Format(time.RFC3339)),
+		Remedy: "build the older code as a newer release, and install that"}
+}
+
+// checkRollbackTarget returns nil if there is a version to roll back to, it is the version wanted, and it can read the
+// data. wanted is "" if the operator has named no version.
+func (o *Orchestrator) checkRollbackTarget(ctx context.Context, v *decide.View, wanted string) error {
+	// A release that was rolled back, or a newer one, is a target only by name.
+	target := v.RollbackPlan()
 	switch {
 	case target.To == "" && len(target.ByName) > 0:
-		return false, &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
+		return &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
 			Message: "the only version to roll back to is " + target.ByName[0] + ", which was rolled back",
 			Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(target.ByName[0])}
 	case target.To == "":
 		why := "no member keeps a version that ran on all of them before " + v.Local.Version
-		return false, o.refuseNoPrevious(ctx, v, why)
-	case opt.To == "" && v.LeadsForward(target.To):
-		return false, &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
+		return o.refuseNoPrevious(ctx, v, why)
+	case wanted == "" && v.LeadsForward(target.To):
+		return &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
 			Message: target.To + " is not older than the running version, and may be a release that was rolled back",
 			Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(target.To)}
 	}
-	if err := requireTarget(opt.To, target.To); err != nil {
-		return false, err
+
+	if err := requireTarget(wanted, target.To); err != nil {
+		return err
 	}
-	return false, v.Unreadable(target.To)
+	return v.Unreadable(target.To)
 }
 
 // endHeldRollback cancels a rollback that an alarm has paused, if opt.To names the version that this rollback was

@@ -21,47 +21,47 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (st
 	}
 
 	newID := runID()
-	var resultID string // stays "" if the caller has to start an ordinary rollback
-	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		resultID = ""
-		run := &v.Run
-		if run.Status != tracking.Working {
-			o.askVersions(ctx, &v) // members write no reports while nothing is staged
-		}
-
-		// A repeated request changes nothing.
-		if run.GoesBack() {
-			resultID = run.Back.Run
-			return nil, requireTarget(opt.To, run.Back.To)
-		}
-
-		// There is nothing to cancel if the run is itself a rollback, or has not started.
-		notStarted := run.Status == tracking.Staging || run.Status == tracking.Staged
-		if run.Kind == tracking.KindRollback || notStarted {
-			return nil, nil
-		}
-
-		inProgress := run.Status == tracking.Working || run.Wish == tracking.Cancel
-		if !inProgress {
-			// The upgrade may have been cancelled or rolled back while this request was on its way. An ordinary rollback
-			// would then undo an earlier upgrade, so return the ID of the ended run instead.
-			if alreadyUndone(&v, opt.To) {
-				resultID = run.ID
-			}
-			return nil, nil
-		}
-
-		next, err := o.queueRollback(ctx, &v, newID, opt)
-		if err != nil {
-			return nil, err
-		}
-		resultID = newID
-		return next, nil
+	var resultID string // of the last attempt
+	err := o.update(ctx, func(v decide.View) (next *tracking.Run, err error) {
+		next, resultID, err = o.attemptRollbackNow(ctx, &v, newID, opt)
+		return next, err
 	})
 	if err != nil && resultID == newID { // the queued rollback was not written
 		return "", err
 	}
 	return resultID, err
+}
+
+// attemptRollbackNow handles a request to cancel the upgrade in v and roll back. It returns the run to write, if any,
+// and the ID for the operator: newID if it queues a rollback, or "" if an ordinary rollback has to start instead.
+func (o *Orchestrator) attemptRollbackNow(ctx context.Context, v *decide.View, newID string,
+	opt RollbackOptions) (next *tracking.Run, id string, err error) {
+	run := &v.Run
+	if run.Status != tracking.Working {
+		o.askVersions(ctx, v) // members write no reports while nothing is staged
+	}
+
+	notStarted := run.Status == tracking.Staging || run.Status == tracking.Staged
+	switch {
+	case run.GoesBack(): // a repeated request changes nothing
+		return nil, run.Back.Run, requireTarget(opt.To, run.Back.To)
+
+	case run.Kind == tracking.KindRollback || notStarted: // there is no upgrade to cancel
+		return nil, "", nil
+
+	case run.Status == tracking.Working || run.Wish == tracking.Cancel: // the upgrade is in progress
+		next, err = o.queueRollback(ctx, v, newID, opt)
+		if err != nil {
+			return nil, "", err
+		}
+		return next, newID, nil
+
+	case alreadyUndone(v, opt.To):
+		// The upgrade may have been cancelled or rolled back while this request was on its way. An ordinary rollback
+		// would then undo an earlier upgrade, so return the ID of the ended run instead.
+		return nil, run.ID, nil
+	}
+	return nil, "", nil // the upgrade has ended, and an ordinary rollback undoes it
 }
 
 // alreadyUndone reports whether the ended upgrade in v has left no member on its version, so that a rollback to wanted

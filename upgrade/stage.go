@@ -106,27 +106,33 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *staging.Upload, digest archive.Digest,
 	opt StageOptions) (Staged, error) {
 	// A supply is an older archive that fleet members need to catch up or roll back. It starts no upgrade.
-	supply, err := upload.VerifySupply(ctx, &v)
+	supply, verifyErr := upload.VerifySupply(ctx, &v)
 	if already := o.installed(ctx, &v, digest); already != nil {
-		return *already, nil // every member runs this archive, so an error from VerifySupply does not matter
+		return *already, nil // every member runs this archive, so verifyErr does not matter
+	}
+	if supply != nil {
+		err := o.fleet.Supply(ctx, staging.Describe(digest, *supply), opt.By)
+		o.deleteUnstagedUpload(ctx, upload)
+		return Staged{Release: *supply, Stored: true}, suggestOtherMember(&v, err)
+	}
+	if verifyErr != nil {
+		o.deleteUnstagedUpload(ctx, upload)
+		return Staged{}, suggestOtherMember(&v, verifyErr)
 	}
 
-	var staged Staged
-	switch {
-	case supply != nil:
-		staged = Staged{Release: *supply, Stored: true}
-		err = o.fleet.Supply(ctx, staging.Describe(digest, *supply), opt.By)
-	case err == nil: // an ordinary upload
-		staged, err = o.publish(ctx, v, upload, digest, opt)
-	}
-
-	// No run needs the archive after a failure, or if it was only a supply.
-	if err != nil || staged.Stored {
-		if sweepErr := upload.Sweep(context.WithoutCancel(ctx)); sweepErr != nil { // a later sweep tries again
-			o.c.Logger.Warn("cannot delete an archive that is not staged", "error", sweepErr)
-		}
+	// This is an ordinary upload.
+	staged, err := o.publish(ctx, v, upload, digest, opt)
+	if err != nil {
+		o.deleteUnstagedUpload(ctx, upload)
 	}
 	return staged, suggestOtherMember(&v, err)
+}
+
+// deleteUnstagedUpload deletes the archive of upload from the local store unless a run needs it, even if ctx is done.
+func (o *Orchestrator) deleteUnstagedUpload(ctx context.Context, upload *staging.Upload) {
+	if err := upload.Sweep(context.WithoutCancel(ctx)); err != nil { // a later sweep tries again
+		o.c.Logger.Warn("cannot delete an archive that is not staged", "error", err)
+	}
 }
 
 // suggestOtherMember adds to a refusal the advice to upload to another fleet member, if this member may be the cause.
@@ -158,48 +164,51 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 	if err := v.Restarting(); err != nil {
 		return nil, err
 	}
+
+	if holdsArchive(run) {
+		return o.admitUploadOverArchive(ctx, &v, upload, opt)
+	}
 	// Any upload may replace a run that has ended, unless the uploaded archive is already installed.
-	if !holdsArchive(run) {
-		return o.installed(ctx, &v, opt.Digest), nil
-	}
+	return o.installed(ctx, &v, opt.Digest), nil
+}
 
-	// From here on, the run is staging, staged or in progress. A fixed release may replace an upgrade that has left no
-	// member in service.
-	sameDigest := string(opt.Digest) == run.Archive.Digest
-	if v.Replaceable() && !sameDigest {
+// admitUploadOverArchive decides on an upload while the run in v is staging, staged or in progress. It returns nil, nil
+// if the upload may replace that run, the archive's description if it repeats the run's own, and otherwise a refusal.
+func (o *Orchestrator) admitUploadOverArchive(ctx context.Context, v *decide.View, upload *staging.Upload,
+	opt StageOptions) (*Staged, error) {
+	run := &v.Run
+	mayDiffer := string(opt.Digest) != run.Archive.Digest // also if the client has declared no digest
+
+	switch {
+	case v.Replaceable() && mayDiffer: // a fixed release may replace an upgrade that has left no member in service
 		return nil, nil
-	}
-	if run.Wish == tracking.Cancel {
+	case run.Wish == tracking.Cancel:
 		return nil, refuseCancelling(run)
+	case run.Status == tracking.Working && run.Kind == tracking.KindRollback:
+		return nil, refuseDuringRun(run, "rolling back to")
+	case run.Status == tracking.Working && mayDiffer:
+		return nil, refuseDuringRun(run, "installing")
+	case mayDiffer && opt.Digest != "" && replaces(opt.Replace, run):
+		return nil, nil // the operator has named the staged run, to replace it with an archive that is known to differ
 	}
+	return o.admitRepeatedUpload(ctx, v, upload, opt)
+}
 
-	// During a run, only the upload of its own archive may be repeated.
-	if run.Status == tracking.Working {
-		if run.Kind == tracking.KindRollback {
-			return nil, refuseDuringRun(run, "rolling back to")
-		}
-		if !sameDigest {
-			return nil, refuseDuringRun(run, "installing")
-		}
-	}
-
-	// The operator may replace a staged archive with another, by naming its run.
-	knownToDiffer := opt.Digest != "" && !sameDigest
-	if knownToDiffer && replaces(opt.Replace, run) {
-		return nil, nil
-	}
-
-	// Only a repeated upload of the run's archive is still acceptable.
+// admitRepeatedUpload returns the description of the archive in v if upload repeats it, and refuses any other upload.
+func (o *Orchestrator) admitRepeatedUpload(ctx context.Context, v *decide.View, upload *staging.Upload,
+	opt StageOptions) (*Staged, error) {
+	held := v.Run.Archive
 	digest := opt.Digest
 	if digest == "" { // hash the body to find out whether it is the same archive
-		digest = upload.Hash(run.Archive.Size)
+		digest = upload.Hash(held.Size)
 	}
-	if string(digest) != run.Archive.Digest {
+
+	if string(digest) != held.Digest {
 		return nil, &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
-			Message: decide.Title(run.Archive) + " is already staged",
+			Message: decide.Title(held) + " is already staged",
 			Remedy:  "start it, or unstage it first"}
 	}
-	return o.stageAgain(ctx, &v, opt)
+	return o.stageAgain(ctx, v, opt)
 }
 
 // holdsArchive reports whether run is staging, staged or in progress, so that another upload cannot simply replace it.

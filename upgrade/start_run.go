@@ -85,7 +85,6 @@ type launchResult struct {
 
 // attempt returns the run with which request begins in the state v, or nil if there is nothing to write.
 func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
-	o := l.o
 	l.result = launchResult{}
 	v.NamedTarget = request.To
 
@@ -98,54 +97,28 @@ func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.La
 		return nil, refusal
 	}
 
-	// The target of a rollback depends on the binaries that the members run and keep, so ask them before admit.
-	// versionErr is returned only further down, so that a repeated request still succeeds.
 	retriesRollback := request.Retry && v.Run.Kind == tracking.KindRollback
-	isRollback := request.Rollback || retriesRollback
-	var reports map[string]PeerReport
-	var versionErr error
-	if isRollback {
-		reports = o.askVersions(ctx, &v)
-		versionErr = requireVersions(&v, reports, request.Forget)
+	if request.Rollback || retriesRollback {
+		return l.attemptRollback(ctx, v, request)
 	}
+	return l.attemptUpgrade(ctx, v, request)
+}
 
+// attemptUpgrade returns the run that starts or retries an upgrade in the state v, or nil if there is nothing to write.
+func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
 	if done, err := l.admit(v); done || err != nil {
 		l.result.existingID = v.Run.ID
 		return nil, err
 	}
-
-	// A rollback cancels a rolling restart, and then tries again. A drain that has reserved the absence of a member, its
-	// holder, is handled below. An upgrade is refused during either.
-	if isRollback && v.Run.Restart.InProgress() && v.Holder() == "" {
-		err := o.rolling.Preempt(ctx, request.By)
-		l.unseenDeadline = time.Now().Add(peer.UnseenFor)
+	if err := v.Restarting(); err != nil { // a rolling restart or a drain is in progress
 		return nil, err
 	}
-	if err := v.Restarting(); err != nil && !isRollback {
-		return nil, err
-	}
-	if versionErr != nil {
-		return nil, versionErr
-	}
 
-	// Find out which members can take part. Unseen members respond, although the membership reports them as unhealthy.
-	unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
-	if isRollback && len(unseen) > 0 {
-		o.progress.CountStalled(ctx, &v, unseen)
-	}
-
-	// A rollback leaves out the holder of a drain. If it cannot do without that member, it is refused, but keeps the
-	// next drain from going first.
-	v, request, blockedByDrain := v.LeaveOutHolder(request)
-	if blockedByDrain != nil {
-		if err := o.rolling.MakeWay(ctx, request.By); err != nil {
-			return nil, err
-		}
-		return nil, blockedByDrain
-	}
+	// Unseen members respond, although the membership reports them as unhealthy.
+	unseen := l.o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 
 	// The exclusions and skipped checks of the upload also apply to its start.
-	startsStaged := v.Run.Status == tracking.Staged && !isRollback
+	startsStaged := v.Run.Status == tracking.Staged
 	if startsStaged {
 		request.Forget = decide.Union(request.Forget, withoutHealthy(&v, v.Run.Forgotten))
 	}
@@ -156,21 +129,85 @@ func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.La
 		request.Skip = decide.Union(request.Skip, v.Run.Overrides)
 	}
 
-	run, err := o.begin(ctx, &v, &request)
+	run, err := l.o.begin(ctx, &v, &request)
 	if err != nil {
 		return nil, err
 	}
-	if isRollback {
-		v.NoteTrouble(&run, o.alarms(&v, reports))
+	l.noteNewRun(&v, run.ID, request.Forget)
+	return &run, nil
+}
+
+// attemptRollback returns the run that starts or retries a rollback in the state v, or nil if there is nothing to
+// write.
+func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
+	// The target of a rollback depends on the binaries that the members run and keep, so ask them before admit. A
+	// repeated request succeeds even if some have not answered.
+	reports := l.o.askVersions(ctx, &v)
+	if done, err := l.admit(v); done || err != nil {
+		l.result.existingID = v.Run.ID
+		return nil, err
 	}
 
-	// Members may miss the new run unless they are nudged: without a run they may not be watching the record, and a
-	// stalled replica notices no change.
-	if v.Run.Status == tracking.None || !v.Fleet {
-		l.result.nudge = v.Without(withoutHealthy(&v, request.Forget)).Members
+	// Cancel a rolling restart, and then try again. A drain stays if it has reserved the absence of a member.
+	if v.Run.Restart.InProgress() && v.Holder() == "" {
+		err := l.o.rolling.Preempt(ctx, request.By)
+		l.unseenDeadline = time.Now().Add(peer.UnseenFor)
+		return nil, err
 	}
-	l.result.newID = run.ID
+
+	if err := requireVersions(&v, reports, request.Forget); err != nil {
+		return nil, err
+	}
+	v, request, err := l.chooseRollbackMembers(ctx, v, request)
+	if err != nil {
+		return nil, err
+	}
+
+	run, err := l.o.begin(ctx, &v, &request)
+	if err != nil {
+		return nil, err
+	}
+	v.NoteTrouble(&run, l.o.alarms(&v, reports))
+	l.noteNewRun(&v, run.ID, request.Forget)
 	return &run, nil
+}
+
+// chooseRollbackMembers finds out which members can take part in a rollback, and returns v and request adjusted to
+// that. It returns an error if the rollback cannot start with those members.
+func (l *launcher) chooseRollbackMembers(ctx context.Context, v decide.View,
+	request decide.Launch) (decide.View, decide.Launch, error) {
+	// Unseen members respond, although the membership reports them as unhealthy.
+	unseen := l.o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+	if len(unseen) > 0 {
+		l.o.progress.CountStalled(ctx, &v, unseen)
+	}
+
+	// Leave out the member whose absence a drain has reserved. If the rollback cannot do without that member, it is
+	// refused, but keeps the next drain from going first.
+	v, request, blockedByDrain := v.LeaveOutHolder(request)
+	if blockedByDrain != nil {
+		if err := l.o.rolling.MakeWay(ctx, request.By); err != nil {
+			return v, request, err
+		}
+		return v, request, blockedByDrain
+	}
+
+	if err := v.Startable(request); err != nil {
+		return v, request, l.retryIfUnseen(ctx, &v, unseen, err)
+	}
+	return v, request, nil
+}
+
+// noteNewRun records, as the result of an attempt in the state v, the ID of the run to write and the members to nudge
+// afterwards. excluded lists the members that the run leaves out.
+func (l *launcher) noteNewRun(v *decide.View, id string, excluded []string) {
+	l.result.newID = id
+
+	// Members may miss the new run unless they are nudged: without a run they may not be watching the record, and
+	// outside a fleet, a stalled replica notices no change.
+	if v.Run.Status == tracking.None || !v.Fleet {
+		l.result.nudge = v.Without(withoutHealthy(v, excluded)).Members
+	}
 }
 
 // withoutHealthy returns a copy of ids without the members that are healthy in v.
@@ -208,56 +245,76 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decid
 		return run, err
 	}
 
-	// Plan the run. A retry defaults to the waves of the run that it repeats.
-	defaults := o.c.Rollout
-	if run.RetryOf != "" {
-		defaults = v.Run.Rules.Rollout
-	}
-	// An upgrade fetches its archive by wave if it was staged that way.
-	defaults.FetchByWave = v.FetchesByWave() && run.Kind != tracking.KindRollback
-	if defaults.FetchByWave {
-		run.Fetch = tracking.Fetch{Of: run.ID, Takeover: v.Run.Fetch.Takeover}
-	}
-	plan := o.plan(v, release.Release(), rollout.Resolve(request.Rollout, defaults))
-
-	if request.Plan != "" && request.Plan != plan.ID {
-		return run, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
-			Message: fmt.Sprintf("plan %s is out of date; the current plan is %s", request.Plan, plan.ID),
-			Remedy:  "review the current plan and start that one"}
-	}
-	if err := v.WithinMaxDown(plan.Rules.Rollout, request.By); err != nil {
+	plan, err := o.planNewRun(v, &run, release, request)
+	if err != nil {
 		return run, err
 	}
-
-	// Add the request's other options, with their defaults, to the plan.
-	o.completeRequest(request, &v.Run.Rules, run.Kind)
-	request.ApplyTo(&plan)
 	run.Rules = plan.Rules
 
-	// Check the members.
-	if request.PauseAfter > 0 {
-		if err := o.peers.RequirePauseAfter(ctx, v.Without(request.Forget)); err != nil {
-			return run, err
-		}
-	}
-	checked, err := o.runChecks(ctx, v, &run, release, *request)
+	checked, err := o.checkNewRun(ctx, v, &run, release, *request)
 	if err != nil {
-		// The checks may have failed because the archive was removed meanwhile.
-		if o.runHasChanged(ctx, &v.Run) {
-			return run, record.ErrRetry
-		}
-		if run.Kind != tracking.KindRollback {
-			o.events.Refused(ctx, &v.Run, err)
-		}
-		return run, err
-	}
-	if err := v.Plannable(checked); err != nil {
 		return run, err
 	}
 	o.checker.SetResult(checked)
 
 	markStarted(v, &run, request, &plan, checked.Version)
 	return run, nil
+}
+
+// planNewRun returns the plan for run, with all options of request and their defaults. It also sets run.Fetch. It
+// refuses a plan that differs from the one that the operator has reviewed, or that exceeds MaxDown.
+func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release archive.Verified,
+	request *decide.Launch) (tracking.Plan, error) {
+	// A retry defaults to the waves of the run that it repeats.
+	defaults := o.c.Rollout
+	if run.RetryOf != "" {
+		defaults = v.Run.Rules.Rollout
+	}
+
+	// An upgrade fetches its archive by wave if it was staged that way.
+	defaults.FetchByWave = v.FetchesByWave() && run.Kind != tracking.KindRollback
+	if defaults.FetchByWave {
+		run.Fetch = tracking.Fetch{Of: run.ID, Takeover: v.Run.Fetch.Takeover}
+	}
+
+	plan := o.plan(v, release.Release(), rollout.Resolve(request.Rollout, defaults))
+	if request.Plan != "" && request.Plan != plan.ID {
+		return plan, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
+			Message: fmt.Sprintf("plan %s is out of date; the current plan is %s", request.Plan, plan.ID),
+			Remedy:  "review the current plan and start that one"}
+	}
+	if err := v.WithinMaxDown(plan.Rules.Rollout, request.By); err != nil {
+		return plan, err
+	}
+
+	// Add the request's other options, with their defaults.
+	o.completeRequest(request, &v.Run.Rules, run.Kind)
+	request.ApplyTo(&plan)
+	return plan, nil
+}
+
+// checkNewRun returns this member's check result if the members can perform run, and otherwise an error.
+func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
+	request decide.Launch) (tracking.Checked, error) {
+	if request.PauseAfter > 0 {
+		if err := o.peers.RequirePauseAfter(ctx, v.Without(request.Forget)); err != nil {
+			return tracking.Checked{}, err
+		}
+	}
+
+	checked, err := o.runChecks(ctx, v, run, release, request)
+	if err == nil {
+		return checked, v.Plannable(checked)
+	}
+
+	// The checks may have failed because the archive was removed meanwhile.
+	if o.runHasChanged(ctx, &v.Run) {
+		return tracking.Checked{}, record.ErrRetry
+	}
+	if run.Kind != tracking.KindRollback {
+		o.events.Refused(ctx, &v.Run, err)
+	}
+	return tracking.Checked{}, err
 }
 
 // completeRequest fills in the options that a request for a run of this kind takes from elsewhere: a retry from the
@@ -322,13 +379,40 @@ func markStarted(v *decide.View, run *tracking.Run, request *decide.Launch, plan
 // rollback has no release.
 func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 	request decide.Launch) (tracking.Run, archive.Verified, error) {
-	old := v.Run
+	run := o.draftRequestedRun(v, request)
+
+	if run.Kind == tracking.KindRollback {
+		var err error
+		if v.Run.Status == tracking.None {
+			// While nothing is staged, a member may still lack this library. So ask them all, as an upload does.
+			const noSpaceNeeded = 0
+			err = o.peers.RequireAnswer(ctx, v.Without(request.Forget), noSpaceNeeded)
+		}
+		return run, archive.Verified{}, err
+	}
+
+	release, err := o.staging.Release(ctx, &v.Run)
+	if err == nil {
+		err = o.trust.Admit(&v.Run, release)
+	}
+
+	run.From = v.UpgradeFrom(run.Archive.Version)
+	if !request.Retry { // a retry keeps the versions that the first attempt has noted
+		run.Ran = v.RanAtStart()
+		o.noteLastGood(ctx, *v, &run)
+	}
+	return run, release, err
+}
+
+// draftRequestedRun returns the run that request asks for, with its ID, kind and target: a retry of the failed run in
+// v, a new rollback, or the staged upgrade.
+func (o *Orchestrator) draftRequestedRun(v *decide.View, request decide.Launch) tracking.Run {
+	old := &v.Run
 	continuesRollback := request.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
-	isRetry := request.Retry || continuesRollback
 
 	var run tracking.Run
 	switch {
-	case isRetry:
+	case request.Retry || continuesRollback:
 		// Keep the target and the origin of the failed run.
 		run = tracking.Run{
 			RetryOf:    old.ID,
@@ -357,27 +441,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 		run.Rejected = v.Rejected()
 		run.Fleet = old.Fleet
 	}
-
-	if run.Kind == tracking.KindRollback {
-		var err error
-		if old.Status == tracking.None {
-			// While nothing is staged, a member may still lack this library. So ask them all, as an upload does.
-			const noSpaceNeeded = 0
-			err = o.peers.RequireAnswer(ctx, v.Without(request.Forget), noSpaceNeeded)
-		}
-		return run, archive.Verified{}, err
-	}
-
-	release, err := o.staging.Release(ctx, &v.Run)
-	if err == nil {
-		err = o.trust.Admit(&old, release)
-	}
-	run.From = v.UpgradeFrom(run.Archive.Version)
-	if !isRetry {
-		run.Ran = v.RanAtStart()
-		o.noteLastGood(ctx, *v, &run)
-	}
-	return run, release, err
+	return run
 }
 
 // runChecks tests the prerequisites of the new run, and returns this member's result. It returns a refusal if a
@@ -387,16 +451,10 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 	if run.Kind == tracking.KindRollback {
 		return o.checkRollback(ctx, *v, *run, request)
 	}
-	result, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
 
-	// A fleet's run may be able to skip this member if its checks fail. Then return only the version, so that the run
-	// finds the failure again and handles it. A binary that does not start is always refused now.
-	doesNotStart := slices.ContainsFunc(checks, func(check Check) bool {
-		return check.ID == precheck.Starts && check.Result == Fail
-	})
-	excused := v.ExcuseMembers(slices.Clone(checks), run.Rules.Rollout)
-	failureTolerated := precheck.Refuse(checks) != nil && precheck.Refuse(excused) == nil
-	if failureTolerated && !doesNotStart {
+	result, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
+	if skipsFailingMember(v, checks, run.Rules.Rollout) {
+		// Return only the version, so that the run finds the failure again and handles it.
 		return tracking.Checked{Version: result.Version}, nil
 	}
 
@@ -408,6 +466,22 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 	checks = append(checks, certificates...)
 
 	return result, precheck.Refuse(checks)
+}
+
+// skipsFailingMember reports whether this member's checks have a blocking failure, and a fleet's run with these waves
+// would skip the member for it.
+func skipsFailingMember(v *decide.View, checks []Check, waves tracking.Rollout) bool {
+	if precheck.Refuse(checks) == nil {
+		return false // nothing blocks the run
+	}
+
+	doesNotStart := func(check Check) bool { return check.ID == precheck.Starts && check.Result == Fail }
+	if slices.ContainsFunc(checks, doesNotStart) {
+		return false // a binary that does not start is always refused
+	}
+
+	excused := v.ExcuseMembers(slices.Clone(checks), waves)
+	return precheck.Refuse(excused) == nil
 }
 
 // longestRun returns how long a run takes if each member of v uses all its time.

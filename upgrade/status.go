@@ -39,17 +39,7 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	}
 	poll := o.pollMembers(ctx, &view)
 	status := o.runStatus(&view)
-
-	// Describe the members. A fleet stores their readiness in the record, so only a cluster has to be asked.
-	if !view.Fleet {
-		poll.unready = append(poll.unready, o.peers.Unready(ctx, view, poll.reports, o.health)...)
-	}
-	for i := range view.Members {
-		member := o.memberStatus(ctx, &view, i, poll)
-		status.Members = append(status.Members, member)
-		countMember(&status, &member, view.Run.Status)
-	}
-	o.addOutputs(ctx, &view, status.Members, poll.reports)
+	o.addMembersToStatus(ctx, &view, &status, poll)
 
 	rollback := view.PossibleRollback()
 	rollback.Forward = view.LeadsForward(rollback.To)
@@ -70,23 +60,46 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 		analysis.Route = o.peers.Route(ctx, &view, analysis.Evidence, poll.reports, o.successor.Route)
 	}
 
-	// The actions depend on everything above.
-	status.Actions = nextActions(&view, &status, poll.duplicated)
-	if situation.Restarts(&status) {
-		// During a rolling restart or a drain, an operator can only roll back or cancel.
-		status.Actions = slices.DeleteFunc(status.Actions, func(verb string) bool { return verb != "rollback" })
-		status.Actions = append(status.Actions, "cancel")
-	}
+	status.Actions = o.offeredActions(&view, &status, poll.duplicated) // they depend on everything above
 
 	if o.isPackaged() {
 		status.Dir = o.started.Barrier().Dir
 	}
 	if o.c.disabledBy != nil {
 		status.Disabled = o.c.disabledBy.Error()
-		status.Actions = slices.DeleteFunc(status.Actions, func(verb string) bool { return verb == "stage" })
 	}
 	status.Restart = o.lastRestart(&view)
 	return status, nil
+}
+
+// addMembersToStatus describes each member of v in status, and counts their versions and their progress.
+func (o *Orchestrator) addMembersToStatus(ctx context.Context, v *decide.View, status *Status, poll *memberPoll) {
+	// A fleet stores the readiness of its members in the record, so only a cluster has to be asked.
+	if !v.Fleet {
+		poll.unready = append(poll.unready, o.peers.Unready(ctx, *v, poll.reports, o.health)...)
+	}
+
+	for i := range v.Members {
+		member := o.memberStatus(ctx, v, i, poll)
+		status.Members = append(status.Members, member)
+		countMember(status, &member, v.Run.Status)
+	}
+	o.addOutputs(ctx, v, status.Members, poll.reports)
+}
+
+// offeredActions returns the commands that an operator may use now: those of nextActions, adjusted for a restart and
+// for disabled upgrades.
+func (o *Orchestrator) offeredActions(v *decide.View, status *Status, duplicated []string) []string {
+	actions := nextActions(v, status, duplicated)
+	if situation.Restarts(status) {
+		// During a rolling restart or a drain, an operator can only roll back or cancel.
+		actions = slices.DeleteFunc(actions, func(verb string) bool { return verb != "rollback" })
+		actions = append(actions, "cancel")
+	}
+	if o.c.disabledBy != nil {
+		actions = slices.DeleteFunc(actions, func(verb string) bool { return verb == "stage" })
+	}
+	return actions
 }
 
 // A memberPoll holds what Status has learned about the members by asking them.

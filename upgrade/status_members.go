@@ -17,22 +17,16 @@ import (
 func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, poll *memberPoll) StatusMember {
 	member := v.StatusMember(v.Members[i])
 	report := poll.reports[member.ID]
-	isSelf := member.ID == o.self
 
 	member.Duplicate = slices.Contains(poll.duplicated, member.ID)
 	if reason := poll.whyNotServing(v, i, &member); reason != "" {
 		member.NotServing = reason
 	}
 
-	if isSelf {
-		member.CommittingSince = o.turn.CommittingSince()
-		member.Previous = decide.NilIfEmpty(o.binaries.PreviousVersion())
-		member.Revoked = o.trust.Revoked()
-		member.ProgramPath = o.started.Program.Path
-		member.Packaged = o.isPackaged()
+	if member.ID == o.self {
+		o.addOwnDetails(ctx, v, &member)
 	} else {
-		member.CommittingSince = report.CommittingSince
-		member.Packaged = report.Packaged
+		addReportedDetails(v, &member, &report)
 	}
 
 	member.Certificate = poll.dueCertificates()[member.ID]
@@ -41,20 +35,8 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 		member.Silent = "it is shutting down"
 	}
 
-	// The state of the installed file and of the replica is shown only between runs.
-	if !decide.UnderWay(&v.Run) {
-		if isSelf {
-			member.AtPath = o.binaries.AtPath(ctx)
-			member.Damaged = v.Local.Standing.Damaged
-			member.Restore = o.integrity.Restore()
-		} else {
-			member.AtPath = report.AtPath
-			member.Damaged = report.Damaged
-			member.Restore = report.Restore
-		}
-	}
-
-	if isSelf && v.Run.Status != tracking.Working {
+	// During a run, even this member shows its data and its observation from the poll.
+	if member.ID == o.self && v.Run.Status != tracking.Working {
 		member.Data = o.data.Status()
 		member.Bake = o.bake.Status()
 		member.Observation = o.bake.Observation()
@@ -70,6 +52,35 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 		member.NotServing = ""
 	}
 	return member
+}
+
+// addOwnDetails adds the state of the local components to member, which describes this member in the state v.
+func (o *Orchestrator) addOwnDetails(ctx context.Context, v *decide.View, member *StatusMember) {
+	member.CommittingSince = o.turn.CommittingSince()
+	member.Previous = decide.NilIfEmpty(o.binaries.PreviousVersion())
+	member.Revoked = o.trust.Revoked()
+	member.ProgramPath = o.started.Program.Path
+	member.Packaged = o.isPackaged()
+
+	// The state of the installed file and of the replica is shown only between runs.
+	if !decide.UnderWay(&v.Run) {
+		member.AtPath = o.binaries.AtPath(ctx)
+		member.Damaged = v.Local.Standing.Damaged
+		member.Restore = o.integrity.Restore()
+	}
+}
+
+// addReportedDetails adds the state from another member's report to member, which describes it in the state v.
+func addReportedDetails(v *decide.View, member *StatusMember, report *PeerReport) {
+	member.CommittingSince = report.CommittingSince
+	member.Packaged = report.Packaged
+
+	// The state of the installed file and of the replica is shown only between runs.
+	if !decide.UnderWay(&v.Run) {
+		member.AtPath = report.AtPath
+		member.Damaged = report.Damaged
+		member.Restore = report.Restore
+	}
 }
 
 // whyNotServing returns the reason that the poll has found why member, which describes v.Members[i], serves no clients.

@@ -161,14 +161,14 @@ func (o *Orchestrator) staleView(found *outage) decide.View {
 	} else {
 		v.Members = slices.Clone(found.roll.members)
 	}
-	if len(v.Members) == 0 {
+	if len(v.Members) == 0 { // no membership is known, so list this member alone
 		v.Members = []cluster.Member{{ID: cluster.MemberID(o.self), Voter: true, Healthy: true}}
 	}
 
 	for i := range v.Members {
 		m := &v.Members[i]
 		m.Leader = false
-		if !v.Fleet {
+		if !v.Fleet { // in a cluster, exactly the members that have answered are healthy
 			m.Healthy = found.roll.answered[m.ID]
 		}
 	}

@@ -60,21 +60,15 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	v = v.Without(opt.Forget)
 	rules.AllowOutage = opt.AllowOutage
 
-	// The members restart one at a time unless both they and the release support waves. Whether the release does is
-	// known only once it is staged.
 	wantsWaves := rules.Rollout.Waves != "" && !v.Standalone()
-	isStaged := opt.Head == nil
 	whySerial := ""
 	if wantsWaves {
-		whySerial = v.RunsWithoutWaves()
-		if whySerial == "" && isStaged && o.checker.StagedLacks(ctx, &v.Run, features.Waves) {
-			whySerial = plan.To + " does not support waves"
-		}
+		whySerial = o.whyPlanIsSerial(ctx, &v, opt, plan.To)
 	}
 	waves := v.PlanWaves(rules, due, whySerial) // nil only if rules.Rollout is empty
 
-	supportUnknown := wantsWaves && !isStaged
-	if supportUnknown && waves != nil && waves.AtOnce > 1 {
+	notStaged := opt.Head != nil
+	if wantsWaves && notStaged && waves != nil && waves.AtOnce > 1 {
 		note := "one member at a time if " + plan.To + " does not support waves; this is known once it is staged"
 		waves.Notes = append(waves.Notes, note)
 	}
@@ -82,4 +76,19 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 		waves.Notes = append(waves.Notes, fetchNote(&v, opt))
 	}
 	return waves
+}
+
+// whyPlanIsSerial returns why the members of v would restart one at a time although waves are wanted, or "" if no
+// reason is known. opt identifies the release, and to is its version.
+func (o *Orchestrator) whyPlanIsSerial(ctx context.Context, v *decide.View, opt CheckOptions, to string) string {
+	if why := v.RunsWithoutWaves(); why != "" {
+		return why
+	}
+
+	// Whether the release supports waves is known only once it is staged.
+	isStaged := opt.Head == nil
+	if isStaged && o.checker.StagedLacks(ctx, &v.Run, features.Waves) {
+		return to + " does not support waves"
+	}
+	return ""
 }

@@ -293,22 +293,29 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 	if err != nil {
 		return response{}, transportError(r.Context(), from, c.proxyFor(r), err)
 	}
-	answer := response{status: resp.StatusCode, header: resp.Header, body: body}
+	return checkAPIResponse(response{status: resp.StatusCode, header: resp.Header, body: body}, from)
+}
 
-	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+// checkAPIResponse returns answer, from the server at from, if it is a success of the API. With an error status, it
+// returns both answer and the decoded error. A redirect, or a body that is not JSON or is too long, is only an error.
+func checkAPIResponse(answer response, from string) (response, error) {
+	contentType := answer.header.Get("Content-Type")
+	mediaType, _, _ := mime.ParseMediaType(contentType)
 	isJSON := mediaType == "application/json"
-	notModified := answer.status == http.StatusNotModified
+
 	switch {
 	case answer.status >= 400:
-		return answer, decodeError(answer.status, answer.header, body, isJSON, from)
-	case answer.status >= 300 && !notModified:
-		return response{}, redirectError(from, resp.Header.Get("Location"))
-	case isJSON && len(body) > maxResponse:
+		return answer, decodeError(answer.status, answer.header, answer.body, isJSON, from)
+	case answer.status == http.StatusNotModified: // it has no body to check
+		return answer, nil
+	case answer.status >= 300:
+		return response{}, redirectError(from, answer.header.Get("Location"))
+	case !isJSON:
+		return response{}, notTheAPI("what answers at "+from+" is not the API, but sends %.50q: %s",
+			contentType, excerptOf(answer.body))
+	case len(answer.body) > maxResponse:
 		return response{}, notTheAPI("the answer of "+from+" is longer than the %d MiB that this binary reads",
 			maxResponse>>20)
-	case !isJSON && !notModified:
-		return response{}, notTheAPI("what answers at "+from+" is not the API, but sends %.50q: %s",
-			resp.Header.Get("Content-Type"), excerptOf(body))
 	}
 	return answer, nil
 }

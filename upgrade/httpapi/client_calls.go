@@ -236,9 +236,7 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 	source := &uploadReader{from: from, progress: o.Progress}
 	defer source.stop()
 
-	refreshed := false
-	failures := 0
-	round := 0
+	retries := uploadRetries{c: c}
 	for {
 		server := c.server()
 		answer, err := c.uploadOnce(ctx, server+path, query, source, size, header)
@@ -248,34 +246,51 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 		if source.wasRead() { // the reader cannot be rewound
 			return api.Staged{}, source.explain(err, size)
 		}
-
-		// Try once with fresh credentials. That does not count as a failure of the server.
-		if errors.Is(err, ErrUnauthenticated) && c.refresh != nil && !refreshed {
-			refreshed = true
-			if err := c.refresh(ctx); err != nil {
-				return api.Staged{}, fmt.Errorf("httpapi: get fresh credentials for %s: %w", server, err)
-			}
-			continue
-		}
-		if !temporary(err) || ctx.Err() != nil {
+		if err := retries.prepare(ctx, server, err); err != nil {
 			return api.Staged{}, err
 		}
-
-		// Try the next server immediately, until each has failed in this round.
-		c.moveOnFrom(server)
-		failures++
-		if failures%len(c.servers) != 0 {
-			continue
-		}
-
-		if round >= c.retries {
-			return api.Staged{}, err
-		}
-		if cause := wait.For(ctx, retryDelay(round)); cause != nil {
-			return api.Staged{}, fmt.Errorf("%w; given up: %w", err, cause)
-		}
-		round++
 	}
+}
+
+// An uploadRetries counts the failed attempts of one upload.
+type uploadRetries struct {
+	c         *Client
+	refreshed bool // the credentials have been refreshed
+	failures  int  // temporary errors of any server
+	round     int  // completed rounds, in each of which every server has failed
+}
+
+// prepare gets ready for another attempt after server has failed with err. It returns nil if one may follow, and
+// otherwise the error that ends the upload.
+func (r *uploadRetries) prepare(ctx context.Context, server string, err error) error {
+	// Try once with fresh credentials. That does not count as a failure of the server.
+	if errors.Is(err, ErrUnauthenticated) && r.c.refresh != nil && !r.refreshed {
+		r.refreshed = true
+		if err := r.c.refresh(ctx); err != nil {
+			return fmt.Errorf("httpapi: get fresh credentials for %s: %w", server, err)
+		}
+		return nil
+	}
+	if !temporary(err) || ctx.Err() != nil {
+		return err
+	}
+
+	// Try the next server immediately, until each has failed in this round.
+	r.c.moveOnFrom(server)
+	r.failures++
+	if r.failures%len(r.c.servers) != 0 {
+		return nil
+	}
+
+	// Back off before the next round, if one is left.
+	if r.round >= r.c.retries {
+		return err
+	}
+	if cause := wait.For(ctx, retryDelay(r.round)); cause != nil {
+		return fmt.Errorf("%w; given up: %w", err, cause)
+	}
+	r.round++
+	return nil
 }
 
 // uploadHeader returns the request header for the upload of an archive. digest may be empty.

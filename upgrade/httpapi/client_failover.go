@@ -157,28 +157,37 @@ func (a *failover) await(enough func() bool, limit time.Duration) (_ outcome, fi
 		}
 		delete(a.pending, result.server)
 
-		// If the caller has given up, an earlier error explains what it was waiting for.
-		if a.ctx.Err() != nil {
-			earlier := cmp.Or(a.roundErr, a.earlierErr)
-			if result.err != nil && earlier != nil {
-				result.err = fmt.Errorf("%w; given up: %w", earlier, result.err)
-			}
+		if result, final := a.settle(result); final {
 			return result, true
 		}
-		if errors.Is(result.err, errNoAnswer) {
-			return result, true // a request that has timed out is not repeated
-		}
-		if a.isFinalResponse(result) {
-			a.c.markLive(result.server)
-			return result, true
-		}
+	}
+	return outcome{}, false
+}
 
-		// The error is temporary. Keep the first error of the round, but replace a connection failure, because an
-		// error response is more informative.
-		a.c.moveOnFrom(result.server)
-		if a.roundErr == nil || unreachable(a.roundErr) {
-			a.roundErr = result.err
+// settle decides whether result ends the failover, and if so returns the outcome for the caller. Otherwise it records
+// the temporary error of result.
+func (a *failover) settle(result outcome) (_ outcome, final bool) {
+	// If the caller has given up, an earlier error explains what it was waiting for.
+	if a.ctx.Err() != nil {
+		earlier := cmp.Or(a.roundErr, a.earlierErr)
+		if result.err != nil && earlier != nil {
+			result.err = fmt.Errorf("%w; given up: %w", earlier, result.err)
 		}
+		return result, true
+	}
+	if errors.Is(result.err, errNoAnswer) {
+		return result, true // a request that has timed out is not repeated
+	}
+	if a.isFinalResponse(result) {
+		a.c.markLive(result.server)
+		return result, true
+	}
+
+	// The error is temporary. Keep the first error of the round, but replace a connection failure, because an error
+	// response is more informative.
+	a.c.moveOnFrom(result.server)
+	if a.roundErr == nil || unreachable(a.roundErr) {
+		a.roundErr = result.err
 	}
 	return outcome{}, false
 }

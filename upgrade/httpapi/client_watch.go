@@ -297,20 +297,11 @@ func (w *watch) backOff(ctx context.Context, server string, err error) error {
 // handleResponse yields the events for a successful poll, and pauses if polls return too quickly. status is nil if
 // nothing has changed, and took is the duration of the poll.
 func (w *watch) handleResponse(ctx context.Context, server string, status *api.Status, took time.Duration) error {
-	// Compare with the previous state of the watch, and then update that state.
+	// Compare with the previous state of the watch, before adopt updates it.
 	newer := w.isNewer(status)
 	hadStatus := w.status != nil
 	outageEnds := !w.outageStart.IsZero()
-
-	if status != nil {
-		if w.run == "" && status.Run != nil {
-			w.run = status.Run.ID
-		}
-		w.status = status
-		w.etag = w.pendingETag
-	}
-	w.servers.answered(status)
-	w.noQuorum = nil
+	w.adopt(status)
 
 	if outageEnds {
 		back := w.endOutage(server, status)
@@ -326,17 +317,38 @@ func (w *watch) handleResponse(ctx context.Context, server string, status *api.S
 		}
 	}
 
-	// After a poll that had news or has waited, only the watch of a large cluster pauses, to limit the load.
 	if newer || outageEnds || took > 500*time.Millisecond {
-		w.quick = 0
-		if pause := pace(status); pause > 0 {
-			_ = wait.For(ctx, pause) // the next poll notices that ctx is done
-		}
+		w.pauseAfterUsefulPoll(ctx, status)
 		return nil
 	}
+	return w.pauseAfterQuickPoll(ctx)
+}
 
-	// The poll returned quickly and without news. Avoid spinning: a draining server responds immediately, and long
-	// polls may not work through a proxy.
+// adopt updates the watch after a successful poll. status is nil if nothing has changed.
+func (w *watch) adopt(status *api.Status) {
+	if status != nil {
+		if w.run == "" && status.Run != nil { // without a run to follow, the watch takes the first that it sees
+			w.run = status.Run.ID
+		}
+		w.status = status
+		w.etag = w.pendingETag
+	}
+	w.servers.answered(status)
+	w.noQuorum = nil
+}
+
+// pauseAfterUsefulPoll follows a poll that had news or has waited for some. Only the watch of a large cluster pauses
+// then, to limit the load.
+func (w *watch) pauseAfterUsefulPoll(ctx context.Context, status *api.Status) {
+	w.quick = 0
+	if pause := pace(status); pause > 0 {
+		_ = wait.For(ctx, pause) // the next poll notices that ctx is done
+	}
+}
+
+// pauseAfterQuickPoll keeps the watch from spinning after a poll that has returned quickly and without news. A draining
+// server responds immediately, and long polls may not work through a proxy.
+func (w *watch) pauseAfterQuickPoll(ctx context.Context) error {
 	pause := min(retryDelay(w.quick), time.Second)
 	w.quick++
 	if err := wait.For(ctx, pause); err != nil {
@@ -376,7 +388,6 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 		return w.emitRestart(s.RollingRestart)
 	}
 
-	over := s.Status == "none" || s.Status == string(tracking.Finished) || s.Status == string(tracking.Failed)
 	if s.Run != nil && s.Run.ID != w.run {
 		return &api.Refusal{Kind: api.NotFound, Reason: ReasonRunReplaced,
 			Message: fmt.Sprintf("run %s is no longer in the record; it holds run %s, which is %s",
@@ -384,8 +395,25 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 			Remedy: "Check the status: it shows the run that is on record."}
 	}
 
-	// The server may have dropped lines before any line that it sent, or after the last. Each such gap is an event too.
-	for _, line := range s.Transcript.Lines {
+	over := s.Status == "none" || s.Status == string(tracking.Finished) || s.Status == string(tracking.Failed)
+	if err := w.emitUnseenLines(&s.Transcript); err != nil {
+		return err
+	}
+	if newer {
+		if err := w.emit(Event{Type: EventStatus}); err != nil {
+			return err
+		}
+	}
+	if over {
+		return w.emitEnd()
+	}
+	return nil
+}
+
+// emitUnseenLines yields the lines of transcript that the caller has not seen. The server may have dropped lines before
+// any line that it sent, or after the last. Each such gap is an event too.
+func (w *watch) emitUnseenLines(transcript *api.StatusTranscript) error {
+	for _, line := range transcript.Lines {
 		if line.Seq < w.next {
 			continue // already yielded
 		}
@@ -397,19 +425,7 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 			return err
 		}
 	}
-	if err := w.emitGap(s.Transcript.Total + 1); err != nil {
-		return err
-	}
-
-	if newer {
-		if err := w.emit(Event{Type: EventStatus}); err != nil {
-			return err
-		}
-	}
-	if over {
-		return w.emitEnd()
-	}
-	return nil
+	return w.emitGap(transcript.Total + 1)
 }
 
 // emitRestart is emitChanges for a watch of a rolling restart, which yields only status and end events. current is the

@@ -284,29 +284,32 @@ func (h *Handler) longPoll(c *call, show view, group *readers, have []string, wa
 		}
 
 		revision, err = h.c.Upgrader.Wait(waitCtx, revision)
-		if err == nil {
-			continue
+		if err != nil {
+			return endLongPoll(waitCtx, c, err, withWait(notModifiedReply(etag), wait))
 		}
-
-		// Wait has failed. That is expected if the time is up or the server is stopping.
-		var refusal *api.Refusal
-		stopping := errors.As(err, &refusal) && refusal.Reason == reasons.ServerEnds
-		if waitCtx.Err() == nil && !stopping {
-			return reply{}, err
-		}
-
-		// Respond with 304. If the server is going away, redirect instead: most clients take a 304 for a timeout.
-		// Client, which requests the status view, needs no redirect: it polls again after a 304.
-		draining := errors.Is(context.Cause(waitCtx), errDraining)
-		goingAway := stopping || draining
-		if goingAway && !c.statusView {
-			return redirectToSelf(c.r), nil
-		}
-		if draining && c.r.ProtoMajor < 2 {
-			c.w.Header().Set("Connection", "close")
-		}
-		return withWait(notModifiedReply(etag), wait), nil
 	}
+}
+
+// endLongPoll returns the response to a long poll whose wait under waitCtx has ended with err, before any change.
+// notModified is the response for a poll whose time is up.
+func endLongPoll(waitCtx context.Context, c *call, err error, notModified reply) (reply, error) {
+	var refusal *api.Refusal
+	stopping := errors.As(err, &refusal) && refusal.Reason == reasons.ServerEnds
+	if waitCtx.Err() == nil && !stopping {
+		return reply{}, err // time is left and the server keeps running, so this is a real failure
+	}
+
+	// If the server is going away, redirect: most clients take a 304 for a timeout. Client, which requests the status
+	// view, needs no redirect: it polls again after a 304.
+	draining := errors.Is(context.Cause(waitCtx), errDraining)
+	if (stopping || draining) && !c.statusView {
+		return redirectToSelf(c.r), nil
+	}
+
+	if draining && c.r.ProtoMajor < 2 { // the next poll must not reuse this connection
+		c.w.Header().Set("Connection", "close")
+	}
+	return notModified, nil
 }
 
 // notModifiedReply returns a 304 response with the given ETag.

@@ -43,15 +43,26 @@ func (m *Monitor) End() error {
 func (m *Monitor) EndAll(
 	ctx context.Context, v *decide.View, answers map[string]api.PeerReport,
 ) (ended bool, err error) {
-	// The observation of a member that is down expires by its own clock, which may differ from this one.
-	clock := m.c.Started.Clock
-	window := m.rollbackWindow(v)
-	now := clock.Now()
-	expires := clock.Correct(v.Run.Ended).Add(window + 2*limits.MaxDowntime)
-	mayStillRollBack := window > 0 && now.Before(expires)
+	observed, silent := m.observedAndSilent(v, answers)
+	expires, mayStillRollBack := m.rollbackExpiry(v)
 
-	var observed []cluster.Member
-	var unreachable []string
+	// Refuse before any observation ends, so that a refused commit leaves them running.
+	if len(silent) > 0 && mayStillRollBack {
+		return false, refuseCommit(silent, expires)
+	}
+	if unconfirmed := m.c.Peers.EndBake(ctx, observed); len(unconfirmed) > 0 {
+		return false, refuseCommit(unconfirmed, expires)
+	}
+
+	ended = len(observed) > 0 || m.c.Started.Observed()
+	return ended, m.End()
+}
+
+// observedAndSilent returns the other members of v that answer that they are still observed, and the IDs of those that
+// have not answered although the run has not excluded them.
+func (m *Monitor) observedAndSilent(
+	v *decide.View, answers map[string]api.PeerReport,
+) (observed []cluster.Member, silent []string) {
 	for _, member := range v.Members {
 		id := string(member.ID)
 		if id == m.c.Self {
@@ -62,21 +73,23 @@ func (m *Monitor) EndAll(
 		switch {
 		case answered && isObserved(&report):
 			observed = append(observed, member)
-		case !answered && mayStillRollBack && !slices.Contains(v.Run.Forgotten, id):
-			unreachable = append(unreachable, id)
+		case !answered && !slices.Contains(v.Run.Forgotten, id):
+			silent = append(silent, id)
 		}
 	}
+	return observed, silent
+}
 
-	// Refuse before any observation ends, so that a refused commit leaves them running.
-	if len(unreachable) > 0 {
-		return false, refuseCommit(unreachable, expires)
-	}
-	if unconfirmed := m.c.Peers.EndBake(ctx, observed); len(unconfirmed) > 0 {
-		return false, refuseCommit(unconfirmed, expires)
-	}
+// rollbackExpiry returns when the observation after the run of v has expired even on a member that is down, and whether
+// such a member may still roll back now.
+func (m *Monitor) rollbackExpiry(v *decide.View) (expires time.Time, mayStillRollBack bool) {
+	clock := m.c.Started.Clock
+	window := m.rollbackWindow(v)
+	now := clock.Now()
 
-	ended = len(observed) > 0 || m.c.Started.Observed()
-	return ended, m.End()
+	// That member goes by its own clock, which may differ from this one.
+	expires = clock.Correct(v.Run.Ended).Add(window + 2*limits.MaxDowntime)
+	return expires, window > 0 && now.Before(expires)
 }
 
 // rollbackWindow returns for how long after the run of v a member may roll back automatically.

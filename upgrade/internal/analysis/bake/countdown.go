@@ -12,23 +12,7 @@ import (
 // journal. While the upgrade is still in progress, the remaining time does not decrease.
 func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 	inRun := m.runInProgress(bake)
-	saveAfter := min(bake.Time/10, time.Minute)
-	if bake.IsWatch() {
-		saveAfter = time.Minute
-	}
-
-	// Collect the time in memory until it is worth a write.
-	m.mu.Lock()
-	m.spent += elapsed
-	if inRun {
-		m.spent = 0
-	}
-	var toSave time.Duration
-	if m.spent >= saveAfter {
-		toSave = m.spent
-		m.spent = 0
-	}
-	m.mu.Unlock()
+	toSave := m.collectSpent(bake, elapsed, inRun)
 
 	expires := time.Now().Add(bake.Time + limits.MaxDowntime).UTC()
 	serving := m.c.Started.Observed() && !m.leaving()
@@ -45,12 +29,36 @@ func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 			b.Lapses = expires
 		}
 
-		if inRun && !b.IsWatch() {
+		if inRun && !b.IsWatch() { // the whole bake time is still ahead
 			b.Left = b.Time
 		} else {
 			b.Left -= toSave
 		}
 	})
+}
+
+// collectSpent adds elapsed to the time that is kept in memory until it is worth a write to the journal. It returns
+// that time once it is, and otherwise 0. inRun means that the upgrade is still in progress, so that no time counts yet.
+func (m *Monitor) collectSpent(bake journal.Bake, elapsed time.Duration, inRun bool) (toSave time.Duration) {
+	saveAfter := min(bake.Time/10, time.Minute)
+	if bake.IsWatch() {
+		saveAfter = time.Minute
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if inRun {
+		m.spent = 0
+		return 0
+	}
+
+	m.spent += elapsed
+	if m.spent < saveAfter {
+		return 0
+	}
+	toSave = m.spent
+	m.spent = 0
+	return toSave
 }
 
 // runInProgress reports whether the run that installed the binary of bake has yet to end.

@@ -45,47 +45,63 @@ func (m *Monitor) Observe(v *decide.View) {
 		v.Local.Crashes = bake.Crashes
 	}
 
-	crashes := m.CrashVerdict(v)
-	if crashes == nil {
-		return
-	}
-
-	// Accepted crashes must not hide another finding.
-	hidesNews := decide.IsNewFinding(&v.Run, v.Local.Analysis) && !decide.IsNewFinding(&v.Run, crashes)
-	takesPrecedence := crashes.Verdict == tracking.VerdictDegraded && !hidesNews
-	if v.Local.Analysis == nil || takesPrecedence {
+	if crashes := m.CrashVerdict(v); crashes != nil && outranks(&v.Run, crashes, v.Local.Analysis) {
 		v.Local.Analysis = crashes
 	}
+}
+
+// outranks reports whether a member reports its verdict on crashes in place of other, the verdict of canary analysis,
+// which may be nil.
+func outranks(run *tracking.Run, crashes, other *tracking.Analysis) bool {
+	if other == nil {
+		return true
+	}
+	if crashes.Verdict != tracking.VerdictDegraded {
+		return false // the crashes have ended
+	}
+
+	// Crashes that an operator has accepted must not hide a new finding.
+	hidesNews := decide.IsNewFinding(run, other) && !decide.IsNewFinding(run, crashes)
+	return !hidesNews
 }
 
 // CrashVerdict returns the verdict on the running binary's crashes, or nil if they have never warranted an alarm.
 func (m *Monitor) CrashVerdict(v *decide.View) *tracking.Analysis {
 	bake := m.bake()
-	stillInstalled := bake.Failed == "" && bake.Version == v.Local.Version
-	if !bake.Alarming() || !stillInstalled {
+	if !bake.Alarming() { // it counts all crashes, so it stays true after the binary has recovered
 		return nil
+	}
+	if bake.Failed != "" || bake.Version != v.Local.Version {
+		return nil // the binary that has crashed is no longer installed
 	}
 	if m.mightHoldRollback(bake, &v.Run) {
 		return nil
 	}
 
 	result := &tracking.Analysis{Run: bake.Run, Member: v.Self, Version: bake.Version, At: bake.CrashedAt}
-	if !bake.Crashing { // without a verdict, the member would still count as degraded
-		result.Verdict = tracking.VerdictNotJudged
-		result.Text = "was not judged by requests"
+	if bake.Crashing {
+		result.Verdict = tracking.VerdictDegraded
+		result.Crashes = bake.Crashes
+		result.Text = crashVerdictText(bake)
 		return result
 	}
 
-	result.Verdict = tracking.VerdictDegraded
-	result.Crashes = bake.Crashes
-	result.Text = "has crashed " + humanize.Count(bake.Crashes, "time", "times")
+	// The binary has recovered. Without a verdict, the member would still count as degraded.
+	result.Verdict = tracking.VerdictNotJudged
+	result.Text = "was not judged by requests"
+	return result
+}
+
+// crashVerdictText returns the phrase that describes the crashes of bake in a degraded verdict.
+func crashVerdictText(bake journal.Bake) string {
+	text := "has crashed " + humanize.Count(bake.Crashes, "time", "times")
 	if bake.Panics > 0 {
-		result.Text += ", with " + humanize.Count(bake.Panics, "panic", "panics")
+		text += ", with " + humanize.Count(bake.Panics, "panic", "panics")
 	}
 	if bake.Unknown > 0 {
-		result.Text += observation.IntendedExitHint(bake.DescribeUnknown())
+		text += observation.IntendedExitHint(bake.DescribeUnknown())
 	}
-	return result
+	return text
 }
 
 // mightHoldRollback reports whether a verdict could pause run, an automatic rollback that has restored this binary.

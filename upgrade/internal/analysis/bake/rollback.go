@@ -186,26 +186,18 @@ func (m *Monitor) rollBack(ctx context.Context, bake journal.Bake, fault string)
 	answers := m.c.Peers.Versions(ctx, &view)
 
 	run := &view.Run
-	working := run.Status == tracking.Working
-	ownRun := run.Chain() == bake.Run
-	rollingBack := working && run.Kind == tracking.KindRollback
+	rollingBack := run.Status == tracking.Working && run.Kind == tracking.KindRollback
 	if rollingBack || run.GoesBack() {
 		return "it is being rolled back"
 	}
 
 	// A fleet's target needs a rollback even if no member runs it, because new machines would install it.
-	if !view.AnyRuns(bake.Version) && run.Fleet.Target.Version != bake.Version {
+	inUse := view.AnyRuns(bake.Version) || run.Fleet.Target.Version == bake.Version
+	if !inUse {
 		return ""
 	}
-
-	// An automatic rollback is attempted only once. The history can show an earlier attempt only after the run that
-	// installed the release has ended, since a run enters the history at its end.
-	ownRunEnded := !ownRun || !working
-	if ownRunEnded && rolledBack(history, bake) {
-		return "its rollback did not complete on all members, and is not retried"
-	}
-	if working && !ownRun {
-		return "it is not rolled back: another upgrade is in progress"
+	if why := whyNotAttempted(run, history, bake); why != "" {
+		return why
 	}
 
 	target := view.RollbackPlan().To
@@ -219,6 +211,23 @@ func (m *Monitor) rollBack(ctx context.Context, bake journal.Bake, fault string)
 	}
 	m.blameIfUnserved(bake)
 	return "it is being rolled back"
+}
+
+// whyNotAttempted returns a phrase for the alarm if the recorded run or the history rules out an automatic rollback of
+// the release of bake, and otherwise "".
+func whyNotAttempted(run *tracking.Run, history []tracking.Ending, bake journal.Bake) string {
+	working := run.Status == tracking.Working
+	if working && run.Chain() == bake.Run {
+		return "" // the release is still being installed, so the history cannot show an earlier attempt
+	}
+
+	if rolledBack(history, bake) { // an automatic rollback is attempted only once
+		return "its rollback did not complete on all members, and is not retried"
+	}
+	if working {
+		return "it is not rolled back: another upgrade is in progress"
+	}
+	return ""
 }
 
 // whyNotTarget returns a phrase for the alarm if the members cannot roll back to target, and otherwise "". failed is

@@ -74,38 +74,52 @@ func (a *Analyzer) inheritLastGood() journal.LastGood {
 // chooseLastGood returns the last good version, with which the next binary is compared in case the running one is
 // faulty. found is false if the next binary needs none. The caller holds a.mu.
 func (a *Analyzer) chooseLastGood() (_ journal.LastGood, found bool) {
-	c := a.current
-	run := &a.facts.Run
-	running := a.c.Started.Identity.Version
-
-	recorded := decide.LastGood(run) // the last good version according to the record, or ""
-	replacedUnderAlarm := run.Unhealthy == running && recorded != ""
-	alarmed := decide.Alarmed(run, running) || replacedUnderAlarm
-
-	// The running binary may have inherited a last good version, in c.LastGood. Pass that on, unless the record names
-	// the running binary's own predecessor as the last good version: a fix has then worked in between.
-	superseded := alarmed && recorded != "" && recorded == c.OldVersion
-	needed := alarmed || recorded != ""
-	if c.LastGood.Version != "" && needed && !superseded {
-		inherited := c.LastGood
+	if a.passesOnLastGood() {
+		inherited := a.current.LastGood
 		if latest := decide.MainFinding(inherited.Result); latest != "" {
 			inherited.Finding = latest
 		}
 		inherited.Result = nil
 		return inherited, true
 	}
+	return a.predecessorAsLastGood()
+}
 
-	// Otherwise the predecessor becomes the last good version, but only if a new binary runs, and is under an alarm.
-	if !alarmed || c.restored {
-		return journal.LastGood{}, false
+// passesOnLastGood reports whether the next binary gets the last good version that the running one has inherited. The
+// caller holds a.mu.
+func (a *Analyzer) passesOnLastGood() bool {
+	c := a.current
+	if c.LastGood.Version == "" {
+		return false // it has inherited none
 	}
-	if c.rollback && recorded != c.OldVersion {
-		return journal.LastGood{}, false // the version that was rolled back is not known to be good
+
+	recorded := decide.LastGood(&a.facts.Run)
+	if recorded == "" {
+		return a.isUnderAlarm() // the record names no last good version, so only an alarm calls for one
+	}
+
+	// If the record names the predecessor of an alarmed binary, a fix has worked since the inherited version.
+	superseded := a.isUnderAlarm() && recorded == c.OldVersion
+	return !superseded
+}
+
+// predecessorAsLastGood returns the predecessor of the running binary as the last good version. found is false if it
+// does not become that. The caller holds a.mu.
+func (a *Analyzer) predecessorAsLastGood() (_ journal.LastGood, found bool) {
+	c := a.current
+	run := &a.facts.Run
+	switch {
+	case !a.isUnderAlarm(): // the running binary is good itself
+		return journal.LastGood{}, false
+	case c.restored: // the running binary is the predecessor
+		return journal.LastGood{}, false
+	case c.rollback && decide.LastGood(run) != c.OldVersion: // the version that was rolled back is not known to be good
+		return journal.LastGood{}, false
 	}
 
 	version := c.OldVersion
 	if version == "" {
-		version = decide.Before(run.Ran, running)
+		version = decide.Before(run.Ran, a.c.Started.Identity.Version)
 	}
 	return journal.LastGood{
 		Version:  version,
@@ -115,6 +129,15 @@ func (a *Analyzer) chooseLastGood() (_ journal.LastGood, found bool) {
 		Run:      c.Run,
 		Finding:  decide.MainFinding(c.result),
 	}, true
+}
+
+// isUnderAlarm reports whether the running version has an alarm, or had one when the run that replaces it began. The
+// caller holds a.mu.
+func (a *Analyzer) isUnderAlarm() bool {
+	run := &a.facts.Run
+	running := a.c.Started.Identity.Version
+	replacedUnderAlarm := run.Unhealthy == running && decide.LastGood(run) != ""
+	return decide.Alarmed(run, running) || replacedUnderAlarm
 }
 
 // compareWithLastGood compares one second of traffic with the last good version, if there is one. This is the second
@@ -151,17 +174,26 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 
 	if found.Verdict >= rule.Degraded && !found.Accepted {
 		a.reportWorseThanLastGood(found)
+	} else {
+		c.withdrawLastGoodResult(found)
+	}
+}
+
+// withdrawLastGoodResult ends a degraded result of the comparison with the last good version, once that is justified.
+// found is the latest finding, which is milder than degraded or has been accepted.
+func (c *comparison) withdrawLastGoodResult(found rule.Finding) {
+	if c.LastGood.Result == nil {
 		return
 	}
-	if good.Result == nil || found.Verdict == rule.Doubt {
-		return // there is no result to withdraw, or the fault may persist
+	if found.Verdict == rule.Doubt {
+		return // the fault may persist
 	}
 
-	// Withdraw the degraded result. If an earlier process found the fault, wait until it has had time to return.
-	recovered := second.confirmed || time.Since(c.began) >= limits.RelapseTime
+	// If an earlier process found the fault, wait until it has had time to return.
+	recovered := c.second.confirmed || time.Since(c.began) >= limits.RelapseTime
 	if recovered || found.Accepted {
-		good.Result = nil
-		second.unsaved = true
+		c.LastGood.Result = nil
+		c.second.unsaved = true
 	}
 }
 

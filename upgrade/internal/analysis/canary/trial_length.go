@@ -80,17 +80,9 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 		return 0, "" // once its run has ended, a trial waits for no traffic
 	}
 
-	// A canary with traffic stays on trial for longer than the other members.
 	if canary && c.hasTraffic {
-		if c.Automatic && c.Limit > 0 {
-			return limits.MaxTrial, ""
-		}
-
-		// The run's rules count too, because a previous binary with an older library version leaves no Limit
-		// whenever MinHealthy is set.
-		fullLength := c.Limit > 0 || !limits.ShortensTrials(run.Rules.MinHealthy)
-		if fullLength && c.judge.Served() {
-			return limits.MaxTrafficWait, ""
+		if length := c.canaryTrialLength(run.Rules.MinHealthy); length > 0 {
+			return length, ""
 		}
 	}
 
@@ -100,6 +92,22 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 		return trafficWait, waitsForClients
 	}
 	return trafficWait, ""
+}
+
+// canaryTrialLength returns the length of the trial of a canary with traffic, or 0 if it is no longer than that of the
+// other members. minHealthy is from the rules of the run.
+func (c *comparison) canaryTrialLength(minHealthy time.Duration) time.Duration {
+	if c.Automatic && c.Limit > 0 { // an automatic update gets the longest trial
+		return limits.MaxTrial
+	}
+
+	// A low MinHealthy shortens the trial, and leaves no Limit. A previous binary with an older library version leaves
+	// none whenever MinHealthy is set, so the run's rules have to confirm it.
+	shortened := c.Limit <= 0 && limits.ShortensTrials(minHealthy)
+	if shortened || !c.judge.Served() {
+		return 0
+	}
+	return limits.MaxTrafficWait
 }
 
 // waitsForClients is the cause of an extension, and the text of its pending verdict, while no requests arrive.

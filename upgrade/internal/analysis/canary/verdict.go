@@ -184,34 +184,48 @@ func (a *Analyzer) whyPending(after *tracking.Traffic, onTrial bool) string {
 // failedRequests returns the number of failed requests of a new binary that has served none successfully, if that
 // number warrants an alarm. Otherwise it returns 0. It covers failures that may be too few for a finding of the judge.
 func (a *Analyzer) failedRequests() int {
-	c := a.current
-	started := a.c.Started
-	if c.all.Good > 0 || c.hadErrors || started.UpgradedFrom == "" {
+	if !a.failuresMayRaiseAlarm() {
 		return 0
-	}
-	if c.rollback && c.mayWarmUp() {
-		return 0
-	}
-
-	inDoubt := c.finding.Verdict == rule.Doubt && !c.endedInDoubt
-	if inDoubt && started.OnTrial() {
-		return 0 // the binary may still be rolled back
 	}
 
 	// In a cluster, only the routes of the baseline count, since a member's role decides which others it serves.
+	c := a.current
 	failed := c.judged.Failed
 	needed := int64(limits.MinFailures)
 	if a.facts.Standalone && !c.rollback {
-		// Here every route counts. A single failure suffices during the trial, or to keep an alarm.
+		// In the upgrade of a standalone server, every route counts. A single failure suffices during the trial, or to
+		// keep an alarm.
 		failed = c.all.Failed
-		if started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
+		if a.c.Started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
 			needed = 1
 		}
 	}
+
 	if failed < needed {
 		return 0
 	}
 	return int(failed)
+}
+
+// failuresMayRaiseAlarm reports whether the running binary is in a state in which a few failed requests can raise the
+// alarm, without a finding of the judge.
+func (a *Analyzer) failuresMayRaiseAlarm() bool {
+	c := a.current
+	switch {
+	case c.all.Good > 0: // the binary can serve requests
+		return false
+	case c.hadErrors: // requests were failing before it came
+		return false
+	case a.c.Started.UpgradedFrom == "": // this process was not started as the new binary of a run
+		return false
+	case c.rollback && c.mayWarmUp():
+		return false
+	}
+
+	// While a doubt prolongs the trial, the binary may still be rolled back.
+	inDoubt := c.finding.Verdict == rule.Doubt && !c.endedInDoubt
+	mayBeRolledBack := inDoubt && a.c.Started.OnTrial()
+	return !mayBeRolledBack
 }
 
 // mayWarmUp reports whether the binary has become healthy too recently for its failures to count.

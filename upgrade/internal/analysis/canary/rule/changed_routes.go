@@ -84,8 +84,7 @@ func (j *Judge) judgeRejections(r *route) Finding {
 	// missed is the number of seconds in which the previous binary would have served the route meanwhile.
 	missed := r.pace * float64(streak.last-max(streak.lastGood, j.firstRequest))
 	needed := float64(limits.MinFailedSeconds)
-	hasWorked := streak.lastGood > 0
-	if hasWorked { // the gap must then be too long for chance
+	if streak.lastGood > 0 { // the route has worked, so the gap must be too long for chance
 		needed = -math.Log(limits.MaxChance)
 	}
 
@@ -93,17 +92,30 @@ func (j *Judge) judgeRejections(r *route) Finding {
 	if found.Verdict >= Degraded && missed >= needed {
 		return Finding{Verdict: Degraded, Text: "rejects all requests"}
 	}
-
-	// What remains is at most a doubt, which prolongs the trial. That is not worthwhile for a single second of ordinary
-	// rejections, for rejections long ago, or on a route that is too rare for a verdict in the longest trial.
-	minorAndUnreliable := r.share < limits.BusyShare && r.old.FailedSeconds > 0
-	ordinary := streak.failedSeconds == 1 && (hasWorked || minorAndUnreliable)
-	stale := j.now-streak.last >= limits.DoubtSeconds
-	tooRare := r.pace*limits.MaxTrial.Seconds() < needed
-	if ordinary || stale || tooRare {
-		return Finding{}
+	if j.rejectionsJustifyDoubt(r, needed) {
+		return found.atMost(Doubt)
 	}
-	return found.atMost(Doubt)
+	return Finding{}
+}
+
+// rejectionsJustifyDoubt reports whether the rejections on r, which are too few for a verdict, are worth a longer
+// trial. needed is the number of seconds of service that the route must miss for a verdict.
+func (j *Judge) rejectionsJustifyDoubt(r *route, needed float64) bool {
+	streak := &r.successes
+
+	// A single second of rejections is ordinary if the route has worked, or is minor and has failed before.
+	hasWorked := streak.lastGood > 0
+	minorAndUnreliable := r.share < limits.BusyShare && r.old.FailedSeconds > 0
+	if streak.failedSeconds == 1 && (hasWorked || minorAndUnreliable) {
+		return false
+	}
+	if j.now-streak.last >= limits.DoubtSeconds {
+		return false // the rejections were long ago
+	}
+	if r.pace*limits.MaxTrial.Seconds() < needed {
+		return false // the route is too rare for a verdict even in the longest trial
+	}
+	return true
 }
 
 // A latencyCheck scores the latency of one route. It uses the windows of all routes, because shorter ones would take a

@@ -26,34 +26,39 @@ func levelOf(w window) int {
 // gradeErrors updates j.level, the coarse error rate that a finding names, after w, the latest window, was scored. It
 // also raises the error score to the alarm if w confirms a known fault of the previous binary.
 func (j *Judge) gradeErrors(w window) {
-	level := &j.level
+	j.alarmIfKnownFault(w)
 
-	// If the previous binary is known to have had a raised error rate, a similar rate in the first window suffices for
-	// the alarm. Later windows get no such shortcut.
-	similar := w.Failed >= limits.MinFailures && 2*levelOf(w) >= level.suspected
-	if level.suspected > 0 && j.errors.points > 0 && similar {
+	switch {
+	case j.errors.points == 0:
+		j.level = errorLevel{}
+	case j.level.percent != 0:
+		j.raiseErrorLevel(w)
+	case j.errors.points >= limits.AlarmScore:
+		// The score raises the alarm, so set the first level from all windows since the score was last zero.
+		j.level.percent = levelOf(j.suspect)
+	}
+}
+
+// alarmIfKnownFault raises a nonzero error score to the alarm if the previous binary is known to have had a raised
+// error rate, and the window w has a similar rate. Only the first window gets this shortcut.
+func (j *Judge) alarmIfKnownFault(w window) {
+	known := j.level.suspected
+	j.level.suspected = 0
+
+	similar := w.Failed >= limits.MinFailures && 2*levelOf(w) >= known
+	if known > 0 && similar && j.errors.points > 0 {
 		j.errors.points = limits.AlarmScore
 	}
-	level.suspected = 0
+}
 
-	if j.errors.points == 0 {
-		*level = errorLevel{}
-		return
-	}
-
-	// The first level is set when the score raises the alarm, from all windows since the score was last zero.
-	if level.percent == 0 {
-		if j.errors.points >= limits.AlarmScore {
-			level.percent = levelOf(j.suspect)
-		}
-		return
-	}
-
-	// The level rises only after enough consecutive windows with a much higher rate.
+// raiseErrorLevel raises j.level once enough consecutive windows, ending with w, have had a much higher rate.
+func (j *Judge) raiseErrorLevel(w window) {
+	level := &j.level
 	if levelOf(w) < limits.NewErrorFactor*level.percent {
 		level.higher = 0
 		return
 	}
+
 	level.higher++
 	if level.higher >= limits.AlarmScore {
 		*level = errorLevel{percent: levelOf(w)}
