@@ -109,21 +109,22 @@
 // DESIGN.md describes the architecture, and the module's root doc.go lists the packages. This package contains the
 // public types, the control loop of one member, and a file for each operator request:
 //
-//	boot.go            Probe and Boot
-//	config.go          the settings; config_defaults.go validates them and applies the defaults
-//	orchestrator.go    the Orchestrator, and New
-//	wiring.go          how New creates the components of the engine
-//	loop.go            Run: observe, decide, and take one step
-//	stage.go, start.go, pause.go, rollback.go, commit.go, unstage.go, check.go, plan.go, status.go
-//	                   the requests; Retry is in start.go, Resume in pause.go, History in record.go
-//	status_*.go        the status of each member, and the status during an outage (see quorum_loss.go)
-//	start_run.go       code shared by Start, Retry and Rollback
-//	forget_members.go  excluding a member from a run in progress
-//	feed.go            the settings of automatic updates
-//	installation.go    the name of the sender in notifications
-//	catchup.go         keeping an outdated binary off the data of its fleet
-//	fleet*.go          the Fleet interface, and its connection to the engine
-//	fetch_by_wave.go   staging and checks when members fetch the release wave by wave
-//	waves.go           the settings of waves, and their part of a plan
-//	peer.go            responses to other members
+//	probe_and_boot.go           Probe and Boot
+//	config.go                   the settings; config_defaults.go validates them and applies the defaults
+//	orchestrator.go             the Orchestrator, and New
+//	wiring.go                   how New creates the components of the engine
+//	loop.go                     Run: observe, decide, and take one step
+//	stage.go, start_and_retry.go, pause_and_resume.go, rollback_request.go, commit.go, cancel_and_unstage.go,
+//	check.go, plan.go, status.go
+//	                            the requests; History is in record.go
+//	status_*.go                 the status of each member, and the status during an outage (see quorum_loss.go)
+//	start_run.go                code shared by Start, Retry and Rollback
+//	forget_members.go           excluding a member from a run in progress
+//	feed_options_and_wiring.go  the settings of automatic updates
+//	installation.go             the name of the sender in notifications
+//	catchup_and_outdated.go     keeping an outdated binary off the data of its fleet
+//	fleet*.go                   the Fleet interface, and its connection to the engine
+//	fetch_by_wave.go            staging and checks when members fetch the release wave by wave
+//	validate_waves.go           the settings of waves, and their part of a plan
+//	answer_peers.go             responses to other members
 package upgrade

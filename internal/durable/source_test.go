@@ -17,13 +17,13 @@ import (
 // left out. Each must create the file exclusively or refuse a link. durable.OpenFile and durable.WriteFile do.
 func TestNoWriteFollowsALink(t *testing.T) {
 	exempt := map[string]string{
-		"cluster/raftcluster/raftnode/democerts/democerts.go": "certificates for a demo",
-		"internal/localpg/localpg.go":                         "a log in a new temporary directory",
-		"upgrade/internal/release/publish/release.go":         "a file in a new temporary directory",
-		"upgrade/upgradecmd/internal/release/outfile.go":      "the file that --out names",
-		"upgrade/internal/machine/putback/process_linux.go":   "in /proc",
-		"upgrade/internal/machine/watchdog/watchdog_unix.go":  "in /proc",
-		"upgrade/restart/oom.go":                              "in /proc",
+		"cluster/raftcluster/raftnode/democerts/democerts.go":                "certificates for a demo",
+		"internal/localpg/localpg.go":                                        "a log in a new temporary directory",
+		"upgrade/internal/release/publish/add_release.go":                    "a file in a new temporary directory",
+		"upgrade/upgradecmd/internal/release/outfile.go":                     "the file that --out names",
+		"upgrade/internal/machine/putback/find_kill_restart_server_linux.go": "in /proc",
+		"upgrade/internal/machine/watchdog/watchdog_unix.go":                 "in /proc",
+		"upgrade/restart/oom.go":                                             "in /proc",
 	}
 	testSupport := regexp.MustCompile(`^examples/|test(/|$)|^internal/testsupport/faultfs$`)
 	files, err := deptest.Load(os.DirFS("../.."))

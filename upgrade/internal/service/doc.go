@@ -1,18 +1,18 @@
 // Package service is the shared implementation of packages httpserver and daemon. It sets up the engine, the sockets,
 // the data copies and the operator's commands in one upgrade directory, and runs them with the application's servers.
 //
-//	config.go            the settings, and the defaults for a standalone server
-//	files.go             opening keys, archives and the record, or serving without them
-//	service.go           the first line of main, and Boot
-//	probe_settings.go    the settings that a probe reports
-//	catchup.go           updating a fleet member before the application starts
-//	run.go               serving and shutdown
-//	restarts.go          tracking whether a restart is in progress
-//	peers.go             the peer port, and the client for other members' ports
-//	health_endpoint.go   the health route for a load balancer
-//	check_next_start.go  checking that the next start could read its files
-//	command_socket.go    the socket for the operator's commands
-//	command.go           the commands, and how they find the socket
+//	config.go                   the settings, and the defaults for a standalone server
+//	open_upgrade_directory.go   opening keys, archives and the record, or serving without them
+//	service.go                  the first line of main, and Boot
+//	probe_settings.go           the settings that a probe reports
+//	commands_during_catchup.go  updating a fleet member before the application starts
+//	serve_and_shut_down.go      serving and shutdown
+//	restart_in_progress.go      tracking whether a restart is in progress
+//	serve_peers.go              the peer port, and the client for other members' ports
+//	health_endpoint.go          the health route for a load balancer
+//	check_next_start.go         checking that the next start could read its files
+//	command_socket.go           the socket for the operator's commands
+//	command_finds_server.go     the commands, and how they find the socket
 //
 // # When an application server returns
 //

@@ -16,8 +16,8 @@
 //   - Each run gets at most one rollback, which appears in the record and the history. It uses only the options of that
 //     run.
 //
-// tick.go has the loop that checks for failures, countdown.go the remaining time and its end, and rollback.go the
-// decision to roll back.
+// check_readiness_loop.go has the loop that checks for failures, countdown.go the remaining time and its end, and
+// roll_back_failed_release.go the decision to roll back.
 //
 // # The watch
 //
@@ -26,7 +26,7 @@
 // their member. Afterwards they roll back only if a hook vouches for the data; that is stored as a failed bake time, so
 // the other members follow. readable_poll.go polls the Readable hook from the start of a trial.
 //
-// observation.go reports a panic or a second crash as a degraded verdict, from which the leader raises the alarm. It
+// crash_alarm.go reports a panic or a second crash as a degraded verdict, from which the leader raises the alarm. It
 // also requests the rollback of a binary that was accepted unjudged and fails totally, until the run or bake time ends.
 //
 // # Alarms without a rollback

@@ -2,11 +2,11 @@
 // rollback. It serializes calls to the Replacer. Package swap is the built-in Replacer, and package binfile defines the
 // file names.
 //
-//	call_replacer.go     prepare, install, restore and discard, through the Replacer
-//	place_probe_copy.go  placing the new binary next to the running one, for its probe
-//	kept_versions.go     which old binaries are kept, and when they are deleted
-//	manual_install.go    detecting a manually installed binary
-//	binaries.go          the lock on the running file; leftovers of a crash
+//	call_replacer.go           prepare, install, restore and discard, through the Replacer
+//	place_probe_copy.go        placing the new binary next to the running one, for its probe
+//	which_versions_to_keep.go  which old binaries are kept, and when they are deleted
+//	manual_install.go          detecting a manually installed binary
+//	binaries.go                the lock on the running file; leftovers of a crash
 //
 // # Kept binaries
 //

@@ -1,12 +1,12 @@
 // Package crashlog recovers the last output of a failed binary, without intercepting the application's log.
 //
-//	trace.go          the file that records where the new binary's output starts and ends; start here
-//	sources_linux.go  reading standard output and error, the systemd journal, and the panic
-//	tail_linux.go     reading them from another process, for a command whose server has exited
-//	lines.go          selecting, cleaning and limiting lines
-//	exit.go           how an observed process has exited
-//	legacy.go         a probe's output in the text of a check, in the format of older library versions
-//	last.go           the lines in memory, for the status
+//	output_marker_file.go      the file that records where the new binary's output starts and ends; start here
+//	sources_linux.go           reading standard output and error, the systemd journal, and the panic
+//	tail_linux.go              reading them from another process, for a command whose server has exited
+//	lines.go                   selecting, cleaning and limiting lines
+//	catch_panics_and_exits.go  how an observed process has exited
+//	legacy.go                  a probe's output in the text of a check, in the format of older library versions
+//	last_output_in_memory.go   the lines in memory, for the status
 //
 // # Finding the lines
 //

@@ -94,22 +94,22 @@
 //
 // # Files
 //
-//	boot_or_roll_back.go         Boot, and the action at startup; start here
-//	count_starts.go              counting starts, with boot_late.go
-//	trial.go                     the health of a binary on trial, with trial_state.go
-//	trial_timeout.go             when and why a running binary fails its trial, with trial_deadline.go, record_outage.go
-//	                             and fleet_database_unreached.go
-//	rollback.go                  restoring and starting the previous binary
-//	no_way_back.go               forbidding a rollback, with barrier.go
-//	crashes_after_acceptance.go  counting crashes and rolling back in the observation; see package bake
-//	crash_in_apply.go            starting the prepared binary, if the last voter crashes on a log entry
-//	prolong_or_reject.go         the interface for package canary
-//	crash_relapse.go             distinguishing an exec from a crash; crashes of the previous binary after a rollback
-//	exit_cause.go                how the preceding process has ended, and the mark of a stop signal
-//	stop_requested.go            requested stops, and those that count as failures
-//	selfcheck.go                 version and capabilities
-//	stop_for_rollback.go         Drain, Stop and exec for a rollback
-//	out_of_descriptors.go        the rollback of a process that has no free descriptor
-//	probe_binary.go              asking a new binary for its version, and answering
-//	watchdog*.go                 the server's end of the link to its watchdog
+//	boot_or_roll_back.go           Boot, and the action at startup; start here
+//	count_starts.go                counting starts, with boot_late.go
+//	trial.go                       the health of a binary on trial, with trial_state.go
+//	trial_timeout.go               when and why a running binary fails its trial, with trial_deadline.go,
+//	                               record_outage.go and fleet_database_unreached.go
+//	restore_previous.go            restoring and starting the previous binary
+//	no_way_back_call.go            forbidding a rollback, with no_way_back_barrier.go
+//	crashes_after_acceptance.go    counting crashes and rolling back in the observation; see package bake
+//	crash_in_apply.go              starting the prepared binary, if the last voter crashes on a log entry
+//	prolong_or_reject.go           the interface for package canary
+//	crash_relapse.go               distinguishing an exec from a crash; crashes of the previous binary after a rollback
+//	stop_marks_and_last_exit.go    how the preceding process has ended, and the mark of a stop signal
+//	stop_requested.go              requested stops, and those that count as failures
+//	check_version_capabilities.go  version and capabilities
+//	stop_for_rollback.go           Drain, Stop and exec for a rollback
+//	out_of_descriptors.go          the rollback of a process that has no free descriptor
+//	probe_binary.go                asking a new binary for its version, and answering
+//	watchdog*.go                   the server's end of the link to its watchdog
 package guard

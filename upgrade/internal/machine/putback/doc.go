@@ -34,7 +34,7 @@
 //
 // # Files
 //
-// Start reading at [Look], then [Plan.Do], which has the steps. trial.go and accepted.go decide for each kind of binary
-// whether it can be replaced, and change the files. data.go restores the copy of the data. process_linux.go finds and
-// controls processes.
+// Start reading at [Look], then [Plan.Do], which has the steps. binary_on_trial.go and choose_kept_binary.go decide for
+// each kind of binary whether it can be replaced, and change the files. restore_data.go restores the copy of the data.
+// find_kill_restart_server_linux.go finds and controls processes.
 package putback

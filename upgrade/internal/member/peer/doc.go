@@ -1,24 +1,24 @@
 // Package peer sends requests to other members. [Client] makes one request to one member, [Others] queries all members
 // and evaluates their answers, and [Fetcher] downloads an archive. Package httpapi serves these requests.
 //
-//	ask_unhealthy.go       whether an unhealthy member has recovered
-//	versions.go            which versions the members run, and which are not ready
-//	require_answers.go     requiring that all respond, read the record, have free space, or have a feature
-//	check.go, rollback.go  their checks before an upgrade or a rollback
-//	certificate*.go        when their TLS certificates expire
-//	nudge.go               making them reread the record
-//	isolation.go           why this member cannot read the record
-//	fetch_archive.go       downloading an archive: choice of source, resuming, backoff
-//	archive_stream.go      one request for an archive, and detecting that it has stalled
-//	feed.go                requests for automatic updates
-//	bake.go                ending the bake time
-//	ask_progress.go        requests about replicas and leadership
-//	relay.go               sending requests through the record, in a fleet
-//	unreachable.go         explaining why a member is unreachable
-//	ask_output.go          the last output of a binary that failed on another member
-//	ask_failing_route.go   the worst route in another member's canary analysis
-//	leader.go              the leader that this member reports to others
-//	legacy.go              reading the reports of older library versions
+//	ask_unhealthy.go                     whether an unhealthy member has recovered
+//	ask_versions.go                      which versions the members run, and which are not ready
+//	require_answers.go                   requiring that all respond, read the record, have free space, or have a feature
+//	ask_checks.go, ask_can_roll_back.go  their checks before an upgrade or a rollback
+//	certificate*.go                      when their TLS certificates expire
+//	nudge.go                             making them reread the record
+//	isolation.go                         why this member cannot read the record
+//	fetch_archive.go                     downloading an archive: choice of source, resuming, backoff
+//	archive_stream.go                    one request for an archive, and detecting that it has stalled
+//	ask_feed.go                          requests for automatic updates
+//	ask_end_bake_time.go                 ending the bake time
+//	ask_progress.go                      requests about replicas and leadership
+//	relay.go                             sending requests through the record, in a fleet
+//	unreachable.go                       explaining why a member is unreachable
+//	ask_output.go                        the last output of a binary that failed on another member
+//	ask_failing_route.go                 the worst route in another member's canary analysis
+//	cached_leader.go                     the leader that this member reports to others
+//	legacy.go                            reading the reports of older library versions
 //
 // # Rules
 //

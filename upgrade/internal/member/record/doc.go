@@ -9,7 +9,7 @@
 //	await.go               waiting for a change, and polling in a large cluster
 //	members.go             the list of members, including those that a run excludes
 //	report.go              this member's report; detecting duplicate IDs
-//	plan.go                the plan of a run
+//	freeze_plan.go         the plan of a run
 //	history.go             the results of past runs
 //	fleet_lost_commits.go  detecting lost commits; one cache for all requests
 //	in_memory.go           an in-memory record, for a member that catches up

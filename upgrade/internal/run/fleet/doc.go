@@ -1,19 +1,19 @@
 // Package fleet implements one member of a fleet: identical replicas that join and leave at any time, and share only a
 // backend. Package decide has the rules for runs in a fleet, and docs/reference/fleet-members.md is the manual.
 //
-//	member.go                joining and leaving; start here
-//	identity.go              the member's ID, the fleet state in its journal, and MinAvailable
-//	product.go               keeping two products out of one fleet
-//	publish_readiness.go     the status in the member's report; notifying the application that it is outdated
-//	pool_exhausted.go        the alarm for an exhausted connection pool
-//	nudge.go                 making other members reread the record
-//	questions.go             requests to other members, and their answers
-//	archives.go              sharing and deleting archives
-//	catchup.go               installing the target without a run
-//	catchup_intermediate.go  using the feed if this member cannot use the target's archive
-//	before_start.go          catching up before the application starts
-//	hung_loop.go             transferring leadership if the loop hangs, or the member is not ready or behind
-//	no_way_back.go           publishing NoWayBack, even before the engine runs
+//	join_and_leave.go              joining and leaving; start here
+//	member_id_and_copied_disks.go  the member's ID, the fleet state in its journal, and MinAvailable
+//	product.go                     keeping two products out of one fleet
+//	publish_readiness.go           the status in the member's report; notifying the application that it is outdated
+//	pool_exhausted.go              the alarm for an exhausted connection pool
+//	nudge.go                       making other members reread the record
+//	questions.go                   requests to other members, and their answers
+//	archives.go                    sharing and deleting archives
+//	catchup_fetch_and_install.go   installing the target without a run
+//	catchup_intermediate.go        using the feed if this member cannot use the target's archive
+//	before_start.go                catching up before the application starts
+//	hung_loop.go                   transferring leadership if the loop hangs, or the member is not ready or behind
+//	publish_no_way_back.go         publishing NoWayBack, even before the engine runs
 //
 // # Communication through the record
 //

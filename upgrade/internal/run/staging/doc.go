@@ -1,16 +1,16 @@
 // Package staging gets the archive of a release onto this member, verifies it, and manages the local archive store.
 //
-//	upload.go                     an operator's upload, and its size limit
-//	admit_release.go              which releases this machine accepts: keys, floor, latch, expiry
-//	cosigners.go                  signatures of an installed release that its installer could not verify
-//	verify_or_fetch.go, fetch.go  verifying the release of a run, and fetching it from other members
-//	admit_older.go                which archives below the floor a fleet member accepts
-//	rollback_archive.go           which archives below the floor a fleet stores for later
-//	fleet_store.go                fetching a release in a fleet, also for a member that catches up
-//	serve_to_peers.go             serving the archive to a limited number of other members
-//	await.go                      waiting until all members hold the release
-//	delete_unused.go              deleting the archives that the record no longer references
-//	reserve_space.go, space.go    free space
+//	upload.go                               an operator's upload, and its size limit
+//	admit_release.go                        which releases this machine accepts: keys, floor, latch, expiry
+//	cosigners.go                            signatures of an installed release that its installer could not verify
+//	verify_or_fetch.go, fetch.go            verifying the release of a run, and fetching it from other members
+//	admit_older.go                          which archives below the floor a fleet member accepts
+//	rollback_archive.go                     which archives below the floor a fleet stores for later
+//	fleet_store.go                          fetching a release in a fleet, also for a member that catches up
+//	serve_to_peers.go                       serving the archive to a limited number of other members
+//	await.go                                waiting until all members hold the release
+//	delete_unused.go                        deleting the archives that the record no longer references
+//	reserve_space.go, report_free_space.go  free space
 //
 // A member holds a release once it has stored, verified and unpacked the archive. The floor is the highest release
 // counter that this machine has accepted; releases with a lower counter are refused. The latch is set once the machine

@@ -2,27 +2,27 @@
 // Readable and Committed hooks. Package departure stops the application, and package decide chooses when each step is
 // due. There are four main types:
 //
-//	Checker   check*.go               running the checks of package precheck, and probing the new binary
-//	Turn      prepare.go              writing the journal, and the new binary next to the old one
-//	          drain_and_ask.go        draining, and requesting the restart
-//	          busy.go                 asking the application whether the restart must wait
-//	          leadership_transfer.go  leadership transfer, with backoff
-//	          install_and_restart.go  stop, install and restart, in a crash-safe order
-//	          cut_work.go             the time limits of these steps in a rollback, and reporting aborted work
-//	          handover.go             resuming after a failed hand-over
-//	          restart_same_binary.go  restarting without an installation, for package rolling
-//	          report.go               writing this member's report
-//	          crashlog.go             collecting the output of a failed binary
-//	          cleanup.go              cleaning up after a turn
-//	          commit_and_hook.go      deleting the previous binaries, and calling the Committed hook
-//	Trial     trial*.go               the health of the new binary, its limits, and the end of its trial
-//	Shutdown  shutdown.go             stopping this server for an automatic rollback by package guard
+//	Checker   check*.go                   running the checks of package precheck, and probing the new binary
+//	Turn      prepare.go                  writing the journal, and the new binary next to the old one
+//	          drain_and_ask.go            draining, and requesting the restart
+//	          postpone_while_busy.go      asking the application whether the restart must wait
+//	          leadership_transfer.go      leadership transfer, with backoff
+//	          install_and_restart.go      stop, install and restart, in a crash-safe order
+//	          cut_work.go                 the time limits of these steps in a rollback, and reporting aborted work
+//	          failed_handover.go          resuming after a failed hand-over
+//	          restart_same_binary.go      restarting without an installation, for package rolling
+//	          report.go                   writing this member's report
+//	          collect_failed_output.go    collecting the output of a failed binary
+//	          cleanup.go                  cleaning up after a turn
+//	          commit_deletes_previous.go  deleting the previous binaries, and calling the Committed hook
+//	Trial     trial*.go                   the health of the new binary, its limits, and the end of its trial
+//	Shutdown  shutdown.go                 stopping this server for an automatic rollback by package guard
 //
 // step.go dispatches each step to its method, and fleet_solo_run.go performs a whole turn with a private record, for a
 // member that catches up. fetch_and_check.go has the steps before the turn, and manual_install.go detects a binary that
-// was installed manually during it. bake.go starts the observation, and check_auto_rollback.go decides whether an
-// automatic rollback is allowed. data_copies.go, analysis.go and next_upgrade.go connect a turn to packages datafiles,
-// canary and nextupgrade.
+// was installed manually during it. begin_observation.go starts the observation, and check_auto_rollback.go decides
+// whether an automatic rollback is allowed. data_copies.go, save_baseline_extend_trial.go and next_upgrade.go connect a
+// turn to packages datafiles, canary and nextupgrade.
 //
 // The Checker stores one result, for one run. The request that starts the run sets it on the receiving member, and
 // [Turn.Check] or [Turn.Hold] on the others. Parts.Started is set by Boot, and its journal and trial have their own

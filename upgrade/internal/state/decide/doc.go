@@ -42,7 +42,7 @@
 //  10. Timeouts use one process's monotonic clock, and exclude time in which the record was unreadable.
 //
 // A fleet has a minimum of serving members instead of a quorum, and skips members instead of waiting for them: see
-// fleet.go. model_test.go lists the exact properties that the exhaustive search verifies.
+// fleet_turns.go. model_test.go lists the exact properties that the exhaustive search verifies.
 //
 // # Reading order
 //
@@ -58,19 +58,21 @@
 //
 // Each remaining file adds one topic, and documents its own rules:
 //
-//	start.go, run_finish.go                         starting and finishing a run
-//	participants.go                                 members that join, leave or are excluded
-//	timers.go, polling.go                           timeouts, how often members read the record
-//	waves.go, tolerated_failures.go                 concurrent turns, tolerated failures
-//	confirm_progress.go                             members that must confirm that they apply the log
-//	canary_verdicts.go, alarm.go, late_failures.go  canary analysis, failures after acceptance
-//	alarm_list.go                                   the one list of alarms, which every output reads
-//	alarm_accepted.go, last_good.go                 findings that an operator has accepted; the release before an alarm
-//	trial_detached.go                               trials that outlive their run
-//	snapshot_trial.go                               the test of a release's snapshot code
-//	rollback_*.go, version_history.go               rollback targets, queued and observed rollbacks
-//	commit*.go                                      deleting the previous binaries; waiting for the Committed hook
-//	fleet*.go, restart*.go, drain*.go               fleets, rolling restarts, drains
-//	features.go, legacy.go                          compatibility with older library versions
-//	status*.go, plan.go, waves_forecast.go          the information shown to operators
+//	may_run_start.go, run_finish.go    starting and finishing a run
+//	participants.go                    members that join, leave or are excluded
+//	timers.go, polling.go              timeouts, how often members read the record
+//	waves.go, tolerated_failures.go    concurrent turns, tolerated failures
+//	confirm_progress.go                members that must confirm that they apply the log
+//	verdicts_and_second_turns.go, alarm.go, undone_after_acceptance.go
+//	                                   canary analysis, failures after acceptance
+//	alarm_list.go                      the one list of alarms, which every output reads
+//	alarm_accepted.go, last_good.go    findings that an operator has accepted; the release before an alarm
+//	trial_detached.go                  trials that outlive their run
+//	snapshot_trial.go                  the test of a release's snapshot code
+//	rollback_*.go, version_history.go  rollback targets, queued and observed rollbacks
+//	commit*.go                         deleting the previous binaries; waiting for the Committed hook
+//	fleet*.go, restart*.go, drain*.go  fleets, rolling restarts, drains
+//	features.go, legacy.go             compatibility with older library versions
+//	status*.go, plan_order_and_impact.go, waves_forecast.go
+//	                                   the information shown to operators
 package decide

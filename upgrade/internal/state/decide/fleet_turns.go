@@ -17,7 +17,7 @@ import (
 //     failed check counts toward MaxFailures.
 //   - A member that leaves releases its turn. One that misses its heartbeats after its permission to restart keeps the
 //     turn, so that no other takes its place. The run fails once that member is evicted and its trial has timed out.
-//   - A finished run sets the target version, which late members install on their own: see fleet_catchup.go.
+//   - A finished run sets the target version, which late members install on their own: see fleet_may_catch_up.go.
 //   - After the database has lost commits, turns without a permission to restart are revoked, and none is granted until
 //     an operator resumes.
 
