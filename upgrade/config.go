@@ -198,7 +198,7 @@ type Config struct {
 	//
 	// An error also prevents automatic rollback, and a nil result vouches for the data: see StartLimit. For these
 	// purposes, a new binary calls Readable every two seconds while it is on trial or observed, but only every 30
-	// seconds in a bake time after the run.
+	// seconds in a bake time after the run. Calls may overlap.
 	Readable func(ctx context.Context, version string) error
 
 	// Committed is called after [Orchestrator.Commit], when no member runs or keeps the previous binary, so that you
@@ -207,7 +207,8 @@ type Config struct {
 	// shutdown, [Orchestrator.Run] waits up to StopTimeout for it.
 	//
 	// While the commit is in the record, each process calls it until it returns nil, so it may be called again after a
-	// restart. It is not called on a member that was down until the next archive was staged.
+	// restart. Staging the next archive ends that: a member that was down, or whose call has failed or was interrupted,
+	// gets no further call until the next commit. Later releases must therefore cope with unfinished work.
 	Committed func(ctx context.Context) error
 
 	// # Clusters

@@ -71,6 +71,18 @@ func wantRestarted(f *Cluster, want string) {
 	}
 }
 
+// drainWithin20Seconds repeats the request as the command does, and returns the last answer.
+func drainWithin20Seconds(p *Proc) (err error) {
+	for range 20 {
+		time.Sleep(time.Second)
+		err = p.Drain(p.Ctx, DrainOptions{})
+		if err == nil {
+			break
+		}
+	}
+	return err
+}
+
 func TestStatusShowsARunningCommittedHook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const want = "m2 is still running its Committed hook"
@@ -174,23 +186,14 @@ func TestDrainWaitsForTheCommittedHook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hook := newStuckHook(t)
 		f := committedWith(t, "m2", hook.call, "m1", "m2", "m3")
-		askFor20Seconds := func() (err error) {
-			for range 20 {
-				time.Sleep(time.Second)
-				if err = f.At("m2").Drain(t.Context(), DrainOptions{}); err == nil {
-					break
-				}
-			}
-			return err
-		}
 
-		refusal := RefusedFor(t, askFor20Seconds(), reasons.DrainPending)
+		refusal := RefusedFor(t, drainWithin20Seconds(f.At("m2")), reasons.DrainPending)
 		if !strings.Contains(refusal.Message, "Committed hook") {
 			t.Errorf("the refusal says %q, want the hook as its cause", refusal.Message)
 		}
 
 		hook.release()
-		f.Must(askFor20Seconds())
+		f.Must(drainWithin20Seconds(f.At("m2")))
 	})
 }
 
@@ -240,6 +243,31 @@ func TestFailingCommittedHookAllowsARestart(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		wantRestarted(f, "m2")
+	})
+}
+
+// The machine of a drained member may be stopped at any moment.
+func TestCommittedHookIsNotRetriedOnADrainedMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		fails := func(context.Context) error {
+			calls.Add(1)
+			return errors.New("the migration has failed")
+		}
+		f := committedWith(t, "m2", fails, "m1", "m2", "m3")
+		f.Must(drainWithin20Seconds(f.At("m2")))
+		before := calls.Load()
+
+		time.Sleep(time.Minute)
+		if n := calls.Load() - before; n != 0 {
+			t.Errorf("the hook was called %d times after the drain, want 0", n)
+		}
+
+		f.Must(f.At("m2").Unstage(t.Context(), UnstageOptions{}))
+		time.Sleep(time.Minute)
+		if calls.Load() == before {
+			t.Error("the hook was not called again after the drain was cancelled")
+		}
 	})
 }
 

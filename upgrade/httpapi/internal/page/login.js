@@ -1,4 +1,4 @@
-// Logging in. The login lives in memory. To outlast a reload it is split into two shares: see Shares in login_sessions.go.
+// Logging in. The login lives in memory. To outlast a reload it is split into two shares: see login_sessions.go.
 
 let login = ''        // the Authorization header, once somebody has logged in here
 let wantsLogin = null // the message for the login dialog; null if no login is required

@@ -111,12 +111,14 @@ func (t *Turn) CommittingSince() *time.Time {
 // its data. It gives up after StopTimeout.
 func (t *Turn) AwaitCommitted() {
 	t.commit.mu.Lock()
+	running := !t.commit.since.IsZero()
 	returned := t.commit.returned
 	t.commit.mu.Unlock()
-	if returned == nil {
+	if !running {
 		return
 	}
 
+	t.Log.Info("waiting for the Committed hook before shutting down", "limit", t.c.App.StopTimeout)
 	select {
 	case <-returned:
 	case <-time.After(t.c.App.StopTimeout):

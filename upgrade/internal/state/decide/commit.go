@@ -167,6 +167,10 @@ func (v *View) mustFinalize() bool {
 	if v.Local.OnTrial || v.Local.OldProcessRunning {
 		return false
 	}
+	// The machine of a drained member may be stopped at any moment, which would interrupt the Committed hook.
+	if v.Local.Restart.DrainedFor != "" {
+		return false
+	}
 	// A member of a fleet may have started with any version.
 	if v.Fleet && v.Local.Version != commonVersion(&v.Run) {
 		return false

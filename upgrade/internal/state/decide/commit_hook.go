@@ -16,7 +16,7 @@ func (v *View) commitWait() *tracking.Waiting {
 		Reason:  reasons.Committing,
 		Member:  v.Self,
 		Message: v.Self + " waits until its Committed hook returns",
-		Do:      "nothing; if the hook hangs, restart that server through its supervisor",
+		Do:      "nothing; if the hook hangs, restart that server through its supervisor, which interrupts it",
 	}
 }
 

@@ -243,7 +243,7 @@ func (m *moment) judgeCommit(member *api.StatusMember) {
 		return // the finding about the run says so
 	}
 	m.report(member, Noted, Info, "is still running its Committed hook",
-		"It begins no upgrade or restart until that returns")
+		"It begins no upgrade, restart or drain until that returns")
 }
 
 // isBusy reports whether a member postpones its upgrade, up to a deadline, because its application is busy.
