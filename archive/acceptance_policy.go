@@ -167,8 +167,8 @@ func (p Policy) CheckHead(h Head) (Release, error) {
 	return release, nil
 }
 
-// checkSigned verifies the signatures in h, and returns the IDs of the trusted keys that have signed. unsigned is true
-// if there are too few, but p allows that.
+// checkSigned verifies the signatures in h, and returns the IDs of the trusted keys that have signed. Fewer of those
+// than p.Threshold is an error, unless p allows unsigned archives, in which case unsigned is true.
 func (p Policy) checkSigned(h Head) (signed []string, unsigned bool, err error) {
 	if len(h.Signatures) > maxSignatures {
 		return nil, false, refuse(TooManyFiles, "", fmt.Sprintf("there are more than %d signatures", maxSignatures))
@@ -183,7 +183,7 @@ func (p Policy) checkSigned(h Head) (signed []string, unsigned bool, err error) 
 	case len(signed) >= p.Threshold:
 		return signed, false, nil
 	case p.AllowUnsigned:
-		// Refusing it would add no security, since anyone can remove the signatures.
+		// Too few trusted signatures are as good as none, since anyone could remove them.
 		return signed, true, nil
 	case len(h.Signatures) == 0:
 		return nil, false, refuse(Unsigned, "", "it is not signed")
@@ -227,6 +227,8 @@ func (p Policy) files(sums []sum, sizes map[string]int64) (files []File, unpacke
 		files = append(files, File{Name: s.name, Digest: s.digest, Size: size, Platform: platform})
 	}
 	stable.Sort(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+
+	// Every listed file exists, so equal counts mean that no file is unlisted.
 	if len(sizes) == len(files) {
 		return files, unpacked, nil
 	}

@@ -124,7 +124,7 @@ func inspectMachO(b []byte, arch string) (isExecutable, archMatches bool) {
 		return false, false
 	}
 	cpuTypes := map[string]uint32{"amd64": 0x01000007, "arm64": 0x0100000c, "386": 7, "arm": 12}
-	wantCPU, known := cpuTypes[arch] // an unknown architecture cannot be checked
+	wantCPU, archKnown := cpuTypes[arch] // an unknown architecture cannot be checked, and counts as a match
 
 	// A plain Mach-O file is for one CPU type.
 	const magic32, magic64, executable = 0xfeedface, 0xfeedfacf, 2
@@ -132,10 +132,10 @@ func inspectMachO(b []byte, arch string) (isExecutable, archMatches bool) {
 	if magic := le.Uint32(b); magic == magic64 || magic == magic32 {
 		cpu := le.Uint32(b[4:])
 		fileType := le.Uint32(b[12:])
-		return fileType == executable, !known || cpu == wantCPU
+		return fileType == executable, !archKnown || cpu == wantCPU
 	}
 
-	// A universal file has a record for each CPU type. Java class files share its magic, but have a larger number next.
+	// A universal file has a record for each CPU type.
 	const magicUniversal, headerLen, recordLen = 0xcafebabe, 8, 20
 	be := binary.BigEndian
 	if be.Uint32(b) != magicUniversal {
@@ -143,13 +143,13 @@ func inspectMachO(b []byte, arch string) (isExecutable, archMatches bool) {
 	}
 	count := int(be.Uint32(b[4:]))
 	if count == 0 || count > 30 || len(b) < headerLen+recordLen*count {
-		return false, false
+		return false, false // a large count indicates a Java class file, which has the same magic
 	}
 	var cpus []uint32
 	for i := range count {
 		cpus = append(cpus, be.Uint32(b[headerLen+recordLen*i:]))
 	}
-	return true, !known || slices.Contains(cpus, wantCPU)
+	return true, !archKnown || slices.Contains(cpus, wantCPU)
 }
 
 // inspectPE reports whether b starts a Windows executable, and whether that was built for arch (Microsoft PE format).

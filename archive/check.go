@@ -42,8 +42,10 @@ func ReadHead(r io.ReaderAt, size int64) (Head, error) {
 // sizes that a Policy checks. It refuses an archive without sha256sums.
 func headOf(c container, size int64) (Head, error) {
 	h := Head{Signatures: make(map[string][]byte), Sizes: make(map[string]int64), Size: size}
+
+	// Sizes gets the files that sha256sums must list: all except sha256sums itself and its signatures.
 	for _, e := range c.files() {
-		content := c.head()[e.name]
+		content := c.head()[e.name] // nil unless e is a metadata file
 		switch {
 		case e.name == SumsName:
 			h.Sums = content
@@ -51,7 +53,7 @@ func headOf(c container, size int64) (Head, error) {
 			h.Signatures[e.name] = content
 		case e.name == ManifestName:
 			h.Manifest = content
-			h.Sizes[e.name] = e.size // unlike the two above, the manifest is listed in sha256sums
+			h.Sizes[e.name] = e.size
 		default:
 			h.Sizes[e.name] = e.size
 		}
@@ -117,15 +119,16 @@ func check(ctx context.Context, s Store, d Digest, p Policy) (Release, error) {
 	}
 	release.Archive = d
 
-	files := unpacker{store: s, archive: d, container: scanned, release: release}
-	if err := files.unpack(ctx, head.Sums, p.Room); err != nil {
-		return Release{}, files.undo(ctx, err)
+	// From here on, each failure calls undo to clean up the files that were unpacked.
+	unpacking := unpacker{store: s, archive: d, container: scanned, release: release}
+	if err := unpacking.unpack(ctx, head.Sums, p.Room); err != nil {
+		return Release{}, unpacking.undo(ctx, err)
 	}
 
 	for _, platform := range p.Platforms {
 		binary, _ := release.Program(platform, p.names()...) // CheckHead has found it
 		if err := checkStoredBinary(ctx, s, platform, binary); err != nil {
-			return Release{}, files.undo(ctx, err)
+			return Release{}, unpacking.undo(ctx, err)
 		}
 	}
 	return release, nil

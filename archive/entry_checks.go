@@ -45,9 +45,9 @@ type container interface {
 	walk(r io.ReaderAt, want func(entry) bool, do visit) error
 }
 
-// scan detects the format of the archive in r, and validates its structure. unpacked limits the total size of its
+// scan detects the format of the archive in r, and validates its structure. maxUnpacked limits the total size of its
 // files. If all files are in one enclosing folder, their names are returned relative to it.
-func scan(r io.ReaderAt, size, unpacked int64) (container, error) {
+func scan(r io.ReaderAt, size, maxUnpacked int64) (container, error) {
 	if size < 0 {
 		return nil, fmt.Errorf("archive: scan: negative size %d", size)
 	}
@@ -56,7 +56,7 @@ func scan(r io.ReaderAt, size, unpacked int64) (container, error) {
 		return nil, err
 	}
 
-	var scanFormat func(r io.ReaderAt, size, unpacked int64, in folder) (container, error)
+	var scanFormat func(r io.ReaderAt, size, maxUnpacked int64, in folder) (container, error)
 	switch {
 	case bytes.HasPrefix(start, []byte("PK\x03\x04")), bytes.HasPrefix(start, []byte("PK\x05\x06")):
 		scanFormat = scanZip
@@ -66,25 +66,25 @@ func scan(r io.ReaderAt, size, unpacked int64) (container, error) {
 		return nil, refuse(NotAnArchive, "", "this is "+sniff(start)+", not a zip or gzip-compressed tar archive")
 	}
 
-	// The first scan takes the names as they are. Its result stands unless a folder turns out to enclose all files.
-	scanned, err := scanFormat(r, size, unpacked, folder{})
+	// Scan with the names as they are.
+	firstScan, err := scanFormat(r, size, maxUnpacked, folder{})
 
-	// Looking for that folder needs a list of the files.
-	listing := scanned
+	// Get a list of the files, to look for a folder that encloses them all.
+	listing := firstScan
 	if refusal, ok := asError(err); ok && refusal.Reason == BadName {
 		// The bad name may be only the enclosing folder's, so list the files without checking their names.
-		listing, _ = scanFormat(r, size, unpacked, folder{loose: true})
+		listing, _ = scanFormat(r, size, maxUnpacked, folder{loose: true})
 	}
 	if listing == nil { // every scan has failed
-		return scanned, err
+		return firstScan, err
 	}
 
 	// If a folder encloses all files, scan again with names relative to it.
 	enclosing := folderOf(listing.files())
 	if enclosing.top != "" {
-		return scanFormat(r, size, unpacked, enclosing)
+		return scanFormat(r, size, maxUnpacked, enclosing)
 	}
-	return scanned, err
+	return firstScan, err // there is no such folder, so the result of the first scan stands, even if it is an error
 }
 
 // readFull reads exactly len(p) bytes at off. If r ends earlier, the error wraps io.ErrUnexpectedEOF.

@@ -46,7 +46,7 @@ func ParsePublicKey(text string) (PublicKey, error) {
 		return PublicKey{}, refuse(BadKey, "", "it is empty")
 	}
 
-	line := keyLine(text)
+	line := keyLine(text) // without comments and quotes; a malformed text may leave several lines, or none
 	if countKeys(line) == 0 && secret.IsKey(text) {
 		return PublicKey{}, refuse(BadKey, "", "this is a secret key; give its public key, which is in the .pub file")
 	}

@@ -111,7 +111,7 @@ func checkSyntax(b []byte) error {
 		return errors.New("it is empty")
 	}
 
-	// The parser stops after the offending byte.
+	// The parser stops after the offending byte. Get that byte, and the text before it without surrounding space.
 	parsed := b[:syntax.Offset]
 	var offending byte
 	var before []byte
@@ -119,7 +119,9 @@ func checkSyntax(b []byte) error {
 		offending = parsed[len(parsed)-1]
 		before = bytes.TrimSpace(parsed[:len(parsed)-1])
 	}
-	// The offset follows the first byte of the offending character up to Go 1.26, and its last byte since 1.27.
+
+	// The offending character may have several bytes. The parser stops after the first of them up to Go 1.26, and
+	// after the last since Go 1.27. runeAt finds the whole character in both cases.
 	oddChar := plaintext.DescribeOddChar(string(runeAt(b, max(0, syntax.Offset-1))))
 
 	var why string
@@ -136,7 +138,7 @@ func checkSyntax(b []byte) error {
 		why = `there is a typographic character; use plain quotes: "`
 	case oddChar != "":
 		why = "there is " + oddChar
-	case plaintext.Fault(b) != "":
+	case plaintext.Fault(b) != "": // this explanation is complete without the position of the syntax error
 		return errors.New("the file " + plaintext.Fault(b))
 	default:
 		why = syntax.Error()

@@ -143,28 +143,29 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 	return parseManifest(h.Manifest)
 }
 
-// copyWith copies the archive to dst without recompressing it, and includes the new file add. If an entry has the same
-// name, the new file replaces it. Otherwise the new file is inserted behind the entry whose name is in after.
-func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
+// copyWith copies the archive to dst without recompressing it, and includes the file added. That file replaces the
+// entry of the same name or, if there is none, follows the entry named insertAfter.
+func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, added entryContent, insertAfter string) error {
 	out := &zipCopier{buf: bufio.NewWriterSize(dst, writeBuffer)}
 	writeNew := func() error {
-		central, local := zipRecords(entryContent{z.in.top + add.name, add.b})
+		central, local := zipRecords(entryContent{z.in.top + added.name, added.b})
 		return out.writeEntry(central, bytes.NewReader(local))
 	}
-	inserts := !slices.ContainsFunc(z.entries, func(e zipEntry) bool { return e.name == add.name })
+	isNewName := !slices.ContainsFunc(z.entries, func(e zipEntry) bool { return e.name == added.name })
 
 	for _, e := range z.entries {
-		if e.name == add.name { // the new file replaces e
+		if e.name == added.name { // the added file replaces e
 			if err := writeNew(); err != nil {
 				return err
 			}
 			continue
 		}
 
+		// Copy the entry as it is, from its local header to its end.
 		if err := out.writeEntry(e.central, io.NewSectionReader(src, e.local, e.end-e.local)); err != nil {
 			return err
 		}
-		if inserts && e.name == after {
+		if isNewName && e.name == insertAfter {
 			if err := writeNew(); err != nil {
 				return err
 			}
@@ -242,28 +243,27 @@ func zipRecords(c entryContent) (central, local []byte) {
 	return central, local
 }
 
-// copyWith rewrites the archive to dst, with the modes, times and owners that Pack uses, and includes the new file add.
-// If an entry has the same name, the new file replaces it. Otherwise the new file is inserted behind the entry whose
-// name is in after.
-func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
+// copyWith rewrites the archive to dst, with the modes, times and owners that Pack uses, and includes the file added.
+// That file replaces the entry of the same name or, if there is none, follows the entry named insertAfter.
+func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, added entryContent, insertAfter string) error {
 	w, err := newTarWriter(dst, t.isStored())
 	if err != nil {
 		return err
 	}
 	writeNew := func() error {
-		return w.copyEntry(entry{name: add.name, size: int64(len(add.b))}, onlyReader{bytes.NewReader(add.b)})
+		return w.copyEntry(entry{name: added.name, size: int64(len(added.b))}, onlyReader{bytes.NewReader(added.b)})
 	}
-	inserts := !slices.ContainsFunc(t.entries, func(e entry) bool { return e.name == add.name })
+	isNewName := !slices.ContainsFunc(t.entries, func(e entry) bool { return e.name == added.name })
 
 	err = t.each(src, func(e entry, content io.Reader) error {
-		if e.name == add.name { // the new file replaces e
+		if e.name == added.name { // the added file replaces e
 			return writeNew()
 		}
 
 		if err := w.copyEntry(e, content); err != nil {
 			return err
 		}
-		if inserts && e.name == after {
+		if isNewName && e.name == insertAfter {
 			return writeNew()
 		}
 		return nil

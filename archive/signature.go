@@ -72,11 +72,12 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 	return s, nil
 }
 
-// verifySignatures returns the sorted IDs of the keys in keys that have signed sums, and of the other keys that the
-// signatures name. An invalid signature for a trusted key is an error, however many others are valid.
+// verifySignatures verifies the signatures of sums against the trusted keys. It returns two sorted lists of key IDs:
+// signed has the trusted keys that have signed, and unknown has the other keys that the signatures name. An invalid
+// signature for a trusted key is an error, however many others are valid.
 func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKey) (signed, unknown []string, err error) {
-	trusted := make(map[string]bool)
-	untrusted := make(map[string]bool)
+	signedSet := make(map[string]bool)
+	unknownSet := make(map[string]bool)
 	for _, name := range slices.Sorted(maps.Keys(signatures)) {
 		if !isSignatureName(name) {
 			return nil, nil, refuse(BadSignature, name, "is not the name of a signature")
@@ -90,7 +91,7 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		id := formatKeyID(signature.KeyID)
 		i := slices.IndexFunc(keys, func(k PublicKey) bool { return k.id == id })
 		if i < 0 {
-			untrusted[id] = true
+			unknownSet[id] = true
 			continue
 		}
 
@@ -108,9 +109,9 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		if !prehashed(sums).Verify(key, content) {
 			return nil, nil, refuse(BadSignature, name, describeFailedSignature(id, sums))
 		}
-		trusted[id] = true
+		signedSet[id] = true
 	}
-	return slices.Sorted(maps.Keys(trusted)), slices.Sorted(maps.Keys(untrusted)), nil
+	return slices.Sorted(maps.Keys(signedSet)), slices.Sorted(maps.Keys(unknownSet)), nil
 }
 
 // describeFailedSignature explains that a signature by the key id does not verify, and names any sign that sums was

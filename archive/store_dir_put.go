@@ -55,13 +55,14 @@ func (d *Dir) Put(ctx context.Context, want Digest, r io.Reader) (Digest, error)
 	return "", fmt.Errorf("archive: put %s: %w", what, err)
 }
 
-// put copies r to a temporary file, verifies and syncs it, and renames it into place.
+// put stores the content of r as a blob, and returns its digest, which must equal want unless that is empty. It writes
+// and syncs a temporary file, and renames that into place.
 func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, err error) {
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
 	}
 
-	f, temp, locked, err := d.create()
+	f, tempPath, locked, err := d.create() // locked is false if the file system has no locks
 	if err != nil {
 		return "", err
 	}
@@ -70,7 +71,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 	defer func() { // also if r panics
 		if !published {
 			f.Close()
-			d.remove(temp)
+			d.remove(tempPath)
 		}
 	}()
 
@@ -97,25 +98,25 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 		return "", err
 	}
 
-	// A locked file stays open until it is renamed, so that Sweep does not take it for abandoned.
+	// Close the file now only if it has no lock. Closing would release a lock, and Sweep could then remove the file.
 	if !locked {
 		if err := f.Close(); err != nil {
 			return "", err
 		}
 	}
 
-	if err := d.publish(temp, got); err != nil {
+	if err := d.publish(tempPath, got); err != nil {
 		return "", err
 	}
 	published = true
 	if locked {
-		f.Close() // kept open so that its lock held off Sweep; Sync has reported any write error
+		f.Close() // the lock is no longer needed, and Sync has already reported any write error
 	}
 	return got, nil
 }
 
-// create creates a temporary file and locks it, which shows Sweep that its writer is alive. locked is false if the file
-// system has no locks.
+// create creates a temporary file, and returns it with its path. It locks the file, so that a concurrent Sweep does not
+// remove it as abandoned. locked is false if the file system has no locks.
 func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 	for try := 0; ; try++ {
 		var random [16]byte
@@ -131,16 +132,16 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 			return nil, "", false, err
 		}
 
-		// Until the file is locked, a Sweep may take it for abandoned. That Sweep either holds the lock now, or has
-		// already removed the file.
-		gotLock, heldBySweep := lock(f)
+		// A Sweep may have found the file before it is locked. The file is safe to use if no Sweep holds its lock, and
+		// it still exists.
+		lockTaken, heldBySweep := lock(f)
 		if !heldBySweep {
 			if _, err := d.fsys.Stat(temp); err == nil {
-				return f, temp, gotLock, nil
+				return f, temp, lockTaken, nil
 			}
 		}
 
-		// The Sweep came first, so start again with another name.
+		// A Sweep has removed the file or is about to, so start again with another name.
 		f.Close()
 		d.remove(temp)
 		if try == createTries {
@@ -269,8 +270,9 @@ const (
 // because hashing takes about as long as the I/O.
 func copyHashing(ctx context.Context, w io.Writer, r io.Reader) ([]byte, error) {
 	toHash, finishHashing := hashInBackground()
-	defer finishHashing()
+	defer finishHashing() // stops the goroutine after an error; a second call is harmless
 
+	// The buffers are used in turn. awaitBuffer waits until the previous content of a buffer has been hashed.
 	var ring [copyBuffers]hashChunk
 	for i := 0; ; i = (i + 1) % copyBuffers {
 		chunk := &ring[i]
@@ -289,7 +291,7 @@ func copyHashing(ctx context.Context, w io.Writer, r io.Reader) ([]byte, error) 
 			return nil, io.ErrShortWrite
 		}
 		if readErr == io.EOF {
-			return finishHashing(), nil
+			return finishHashing(), nil // waits for the SHA-256 of all chunks
 		}
 	}
 }

@@ -68,12 +68,12 @@ func (t *tarContainer) walk(r io.ReaderAt, want func(entry) bool, do visit) erro
 
 // each reads the whole archive, checking all of it, and visits each file.
 func (t *tarContainer) each(r io.ReaderAt, do visit) error {
-	buf := bufio.NewReaderSize(io.NewSectionReader(r, 0, t.size), inflateBuffer)
-	unzipped, err := gzip.NewReader(buf)
+	compressed := bufio.NewReaderSize(io.NewSectionReader(r, 0, t.size), inflateBuffer)
+	unzipped, err := gzip.NewReader(compressed)
 	if err != nil {
 		return gzipError(err)
 	}
-	unzipped.Multistream(false) // a second gzip member is refused below
+	unzipped.Multistream(false) // stop after the first gzip member
 
 	stream := &tarStream{r: sched.Yielding(&gunzip{unzipped}), in: t.in, sum: total{limit: t.unpacked}}
 	for {
@@ -92,11 +92,13 @@ func (t *tarContainer) each(r io.ReaderAt, do visit) error {
 		}
 	}
 
-	// Nothing may follow the tar archive, either inside the gzip data or after it.
+	// Nothing may follow the tar archive inside the gzip data.
 	if err := stream.readTrailer(); err != nil {
 		return err
 	}
-	_, err = buf.ReadByte()
+
+	// Nor may anything follow the gzip data, such as a second gzip member.
+	_, err = compressed.ReadByte()
 	if err == nil {
 		return refuse(HiddenData, "", "there are bytes after the end of the gzip data")
 	}
@@ -194,7 +196,7 @@ func (s *tarStream) entryHeader() (h *tarHeader, longName string, err error) {
 			return nil, "", io.EOF
 		}
 
-		// Count every header against the limit on entries. The cases below take that back for extension headers.
+		// Count the header as an entry, and enforce the limit on entries.
 		if err := s.sum.addEntry(); err != nil {
 			return nil, "", err
 		}
@@ -208,7 +210,7 @@ func (s *tarStream) entryHeader() (h *tarHeader, longName string, err error) {
 			if err != nil {
 				return nil, "", err
 			}
-			s.sum.entries-- // an extension header is part of the next entry
+			s.sum.entries-- // undo the count: an extension header is part of the next entry
 			extended = true
 
 		case tarKindGlobalPax:
@@ -220,7 +222,7 @@ func (s *tarStream) entryHeader() (h *tarHeader, longName string, err error) {
 			if extended || name != "" {
 				return nil, "", refuse(Malformed, "", "a global pax header names a file, or precedes a name")
 			}
-			s.sum.entries-- // a global header is not an entry
+			s.sum.entries-- // undo the count: a global header is not an entry
 
 		default:
 			return h, longName, nil
@@ -248,12 +250,13 @@ func (s *tarStream) entryOf(h *tarHeader, longName string) (e entry, dir bool) {
 		fullName = longName
 	}
 
-	// relativeName recognizes the enclosing folder's own entry only by a trailing slash, so add one for that call.
+	// Strip the enclosing folder, s.in. The name of a directory needs a trailing slash during that step, so that the
+	// folder's own entry matches too.
 	dir = h.kind == tarKindDir
 	if dir {
 		fullName = strings.TrimSuffix(fullName, "/") + "/"
 	}
-	name, elsewhere := s.in.relativeName(fullName)
+	name, outsideFolder := s.in.relativeName(fullName)
 	if dir {
 		name = strings.TrimSuffix(name, "/")
 	}
@@ -262,7 +265,7 @@ func (s *tarStream) entryOf(h *tarHeader, longName string) (e entry, dir bool) {
 		name:    name,
 		size:    h.size,
 		exec:    h.mode&modeExec != 0,
-		ignored: elsewhere || isDesktopArtifact(name),
+		ignored: outsideFolder || isDesktopArtifact(name),
 	}, dir
 }
 
@@ -285,7 +288,8 @@ func (s *tarStream) readFile(e entry, do visit) error {
 // tarPadding returns the number of bytes that fill the last block of content with the given size.
 func tarPadding(size int64) int64 { return -size & (tarBlock - 1) }
 
-// checkEntry validates the name, mode and type of an entry, and adds its size to the total.
+// checkEntry validates the name, mode and type of an entry, and adds its size to the total. The name of an ignored
+// entry, such as .DS_Store, may be unsafe or a duplicate.
 func (s *tarStream) checkEntry(e entry, dir bool, h *tarHeader) error {
 	if err := s.in.check(e.name); err != nil && !e.ignored {
 		return err
@@ -301,7 +305,7 @@ func (s *tarStream) checkEntry(e entry, dir bool, h *tarHeader) error {
 	}
 
 	if !e.ignored {
-		if err := s.in.add(&s.names, e.name, dir); err != nil {
+		if err := s.in.add(&s.names, e.name, dir); err != nil { // refuses a duplicate name
 			return err
 		}
 	}

@@ -21,8 +21,9 @@ type folder struct {
 // folderOf returns the folder that encloses all files of an archive. It returns the zero folder if sha256sums is at the
 // top level or missing, or if there are files outside its folder.
 func folderOf(files []entry) folder {
-	// The candidate is the folder with the shortest name that holds a sha256sums.
-	top := ""
+	// Of the folders that hold a sha256sums, find the one with the shortest name. Ignore the files that desktops and
+	// archivers add (litter).
+	top := "" // that folder's name, with a trailing slash
 	for _, e := range files {
 		if e.name == SumsName {
 			return folder{}
@@ -36,13 +37,13 @@ func folderOf(files []entry) folder {
 		}
 	}
 
-	// Only the files that desktops and archivers add may be outside the candidate.
+	// That folder must enclose all files except litter.
 	for _, e := range files {
 		if !strings.HasPrefix(e.name, top) && !litter.Archived(e.name) {
 			return folder{}
 		}
 	}
-	if !isSafePath(top) { // also if there is no candidate
+	if !isSafePath(top) { // the name is unsafe, or empty because no folder holds a sha256sums
 		return folder{}
 	}
 	return folder{top: top}

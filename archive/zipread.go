@@ -10,40 +10,42 @@ import (
 	"io"
 )
 
-// checkContiguous checks that the zip entries fill the archive up to the central directory, whose offset is directory.
-// Gaps could hide data, and overlapping entries could make a zip bomb.
-func (z *zipContainer) checkContiguous(r io.ReaderAt, directory int64) error {
-	var next int64 // the offset at which the next entry must begin
+// checkContiguous checks that the zip entries fill the archive up to the central directory, which begins at the offset
+// dirAt. Gaps could hide data, and overlapping entries could make a zip bomb.
+func (z *zipContainer) checkContiguous(r io.ReaderAt, dirAt int64) error {
+	var nextAt int64 // the offset at which the next entry must begin
 	for i := range z.entries {
 		e := &z.entries[i]
+
+		// An entry begins with its local header, at the offset e.local.
 		switch {
-		case e.local < next:
+		case e.local < nextAt:
 			return refuse(Overlap, e.name, fmt.Sprintf("begins at byte %d, inside the entry before it", e.local))
-		case e.local > next:
+		case e.local > nextAt:
 			return refuse(HiddenData, e.name,
-				fmt.Sprintf("has %d bytes before it that belong to no entry", e.local-next))
+				fmt.Sprintf("has %d bytes before it that belong to no entry", e.local-nextAt))
 		}
 
-		if err := e.readLocal(r, directory); err != nil {
+		if err := e.readLocal(r, dirAt); err != nil {
 			return err
 		}
-		if e.dir && e.packed > 0 {
+		if e.dir && e.packed > 0 { // e.packed is the compressed size
 			// No later step reads the data of a directory entry, so verify here that it decompresses to nothing.
 			if _, err := io.Copy(io.Discard, e.open(r)); err != nil {
 				return err
 			}
 		}
-		next = e.end
+		nextAt = e.end
 	}
 
-	if next != directory {
-		return refuse(HiddenData, "", fmt.Sprintf("%d bytes before the directory belong to no entry", directory-next))
+	if nextAt != dirAt {
+		return refuse(HiddenData, "", fmt.Sprintf("%d bytes before the directory belong to no entry", dirAt-nextAt))
 	}
 	return nil
 }
 
-// readLocal compares the local header and data descriptor with the central directory's record, and sets e.data and
-// e.end. The entry must end by the offset limit.
+// readLocal checks that the local header of e, at the offset e.local, and its data descriptor agree with the central
+// directory's record. It also sets the offsets e.data and e.end. The entry must end by the offset limit.
 func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 	if e.local+zipLocalLen > limit {
 		return refuse(Truncated, e.name, "its header lies outside the archive")
@@ -53,6 +55,7 @@ func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 		return err
 	}
 
+	// The header is followed by the name, the extra fields, e.packed bytes of data, and perhaps a descriptor.
 	e.data = e.local + zipLocalLen + header.nameLen + header.extraLen
 	e.end = e.data + e.packed
 	if e.hasDescriptor() {
@@ -219,8 +222,8 @@ func (c *zipContent) Read(p []byte) (int, error) {
 	return n, c.fail
 }
 
-// finish is called when reading ends with err. It returns io.EOF if the entry is complete and intact, and otherwise the
-// reason why not.
+// finish checks a zip entry after a read has returned err. It returns io.EOF if the entry is complete and intact, and
+// otherwise an error that explains what is wrong.
 func (c *zipContent) finish(err error) error {
 	name := c.e.name
 	if err != io.EOF {
@@ -231,13 +234,14 @@ func (c *zipContent) finish(err error) error {
 		return err
 	}
 
-	// The decompressor must have consumed all of its input, c.buf. An entry without compression has no c.buf.
+	// A compressed entry is read through c.buf, which the decompressor must have consumed entirely.
 	if c.buf != nil {
 		if _, err := c.buf.ReadByte(); err != io.EOF {
 			return refuse(Corrupt, name, "has bytes after the end of its compressed data")
 		}
 	}
 
+	// Compare the size and checksum of the content that was read with those that the entry c.e declares.
 	switch {
 	case c.n != c.e.size:
 		return refuse(Corrupt, name, fmt.Sprintf("yields %d bytes, but declares %d", c.n, c.e.size))

@@ -77,28 +77,29 @@ func (z *zipContainer) files() []entry {
 	return files
 }
 
-// scanZip validates a zip archive, lists its entries, and reads its metadata files into memory.
-func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) {
+// scanZip validates a zip archive, lists its entries, and reads its metadata files into memory. maxUnpacked limits the
+// total size of its files. The enclosing folder is stripped from their names.
+func scanZip(r io.ReaderAt, size, maxUnpacked int64, enclosing folder) (container, error) {
 	dirAt, directory, count, err := zipDirectory(r, size)
 	if err != nil {
 		return nil, err
 	}
 
-	z := &zipContainer{in: in, heads: make(map[string][]byte)}
+	z := &zipContainer{in: enclosing, heads: make(map[string][]byte)}
 	names := nameSet{}
-	sum := total{limit: unpacked}
+	totalSize := total{limit: maxUnpacked}
 	for range count {
-		e, rest, err := parseZipCentral(directory, in)
+		e, rest, err := parseZipCentral(directory, enclosing)
 		if err != nil {
 			return nil, err
 		}
 		directory = rest
-		if !e.ignored {
-			if err := in.add(&names, e.name, e.dir); err != nil {
+		if !e.ignored { // refuse a duplicate name, except among artifacts such as .DS_Store
+			if err := enclosing.add(&names, e.name, e.dir); err != nil {
 				return nil, err
 			}
 		}
-		if err := sum.addFile(e.entry); err != nil {
+		if err := totalSize.addFile(e.entry); err != nil {
 			return nil, err
 		}
 		z.entries = append(z.entries, e)
@@ -107,7 +108,7 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 		return nil, refuse(Malformed, "", "its directory has more entries than it declares")
 	}
 
-	// The directory may list the entries in any order.
+	// The directory may list the entries in any order, so sort them by their offsets.
 	stable.Sort(z.entries, func(a, b zipEntry) int { return cmp.Compare(a.local, b.local) })
 	if err := z.checkContiguous(r, dirAt); err != nil {
 		return nil, err
@@ -213,8 +214,9 @@ func missingZipEndError(r io.ReaderAt, size int64) error {
 	return refuse(HiddenData, "", "there are bytes after the end of the zip archive")
 }
 
-// parseZipCentral parses and validates the first central directory record in b, and returns the remaining bytes.
-func parseZipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
+// parseZipCentral parses and validates the first central directory record in b, and returns the remaining bytes. The
+// folder that encloses all files is stripped from the entry's name.
+func parseZipCentral(b []byte, enclosing folder) (e zipEntry, rest []byte, err error) {
 	le := binary.LittleEndian
 	if len(b) < zipCentralLen || le.Uint32(b) != zipCentralSig {
 		return e, nil, refuse(Malformed, "", "its directory has fewer entries than it declares, or is damaged")
@@ -245,9 +247,10 @@ func parseZipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 		packed:  int64(le.Uint32(b[20:])),
 		local:   int64(le.Uint32(b[42:])),
 	}
-	e.setName(in, madeOnWindows)
+	e.setName(enclosing, madeOnWindows)
 
-	if err := in.check(e.name); err != nil && !e.ignored {
+	// The name must be safe, unless the entry is an ignored artifact such as .DS_Store.
+	if err := enclosing.check(e.name); err != nil && !e.ignored {
 		return e, nil, err
 	}
 	if err := e.checkFeatures(version, disk, commentLen); err != nil {

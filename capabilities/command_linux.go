@@ -122,7 +122,7 @@ func elevatesPrivileges(tool string) bool {
 // It returns "" if src has no capabilities, or if Command does not begin with sudo.
 func (f File) Rule(dst, src string) (string, error) {
 	caps, err := read(src)
-	if err != nil || caps.raw == nil {
+	if err != nil || caps.raw == nil { // raw is nil if src has no capabilities
 		return "", err
 	}
 	capsArg, err := text(src, caps)
@@ -138,7 +138,7 @@ func (f File) Rule(dst, src string) (string, error) {
 		return "", nil
 	}
 
-	// The rule names only the command that sudo runs.
+	// The rule names only the command that sudo runs, so drop sudo and its option -n (do not prompt).
 	command := words[1:]
 	for len(command) > 0 && command[0] == "-n" {
 		command = command[1:]
@@ -149,6 +149,7 @@ func (f File) Rule(dst, src string) (string, error) {
 	command[0] = sudoPath(command[0])
 	command = append(command, capsArg, dst)
 
+	// Escape the characters that have a meaning in sudoers.
 	escape := strings.NewReplacer(`\`, `\\`, ",", `\,`, ":", `\:`, "=", `\=`, " ", `\ `, "*", `\*`, "?", `\?`, "[", `\[`)
 	for i, word := range command {
 		command[i] = escape.Replace(word)

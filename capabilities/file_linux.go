@@ -87,7 +87,7 @@ func (f File) Check(ctx context.Context, dst, src string) error {
 }
 
 // check tests before an upgrade whether the file capabilities of src can be copied to dst. It creates dst as an empty
-// file, tries the copy, and removes the file again. If dst already exists, check only compares it with src.
+// file, tries the copy, and removes the file again. An existing dst passes only if it already has those capabilities.
 func (f File) check(ctx context.Context, dst, src string) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
@@ -97,13 +97,13 @@ func (f File) check(ctx context.Context, dst, src string) error {
 		return err
 	}
 	if _, statErr := os.Lstat(dst); want.raw == nil && errors.Is(statErr, fs.ErrNotExist) {
-		return nil // there are no capabilities to set or remove
+		return nil // src has no capabilities and dst does not exist, so there is nothing to set or remove
 	}
 
 	temp, err := os.OpenFile(dst, os.O_RDWR|os.O_CREATE|os.O_EXCL|unix.O_NOFOLLOW, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		if isRegularWith(dst, want) {
-			return nil
+			return nil // the existing file already has the capabilities of src
 		}
 		return fmt.Errorf("the name is taken; discard what is prepared, then check again: %w", err)
 	}

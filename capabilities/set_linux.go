@@ -69,6 +69,8 @@ func decode(p []byte) (set, error) {
 	if len(p) < 4 {
 		return set{}, fmt.Errorf("attribute of %d bytes", len(p))
 	}
+
+	// The attribute consists of 32-bit words. The first holds the flags and the revision, which determines the size.
 	word := func(i int) uint64 { return uint64(binary.LittleEndian.Uint32(p[4*i:])) }
 	revision := word(0) & revisionMask
 	sizes := map[uint64]int{revision1: 12, revision2: 20, revision3: 24}
@@ -82,11 +84,11 @@ func decode(p []byte) (set, error) {
 		permitted:   word(1),
 		inheritable: word(2),
 	}
-	if revision != revision1 {
+	if revision != revision1 { // later revisions add the capabilities 32 to 63
 		s.permitted |= word(3) << 32
 		s.inheritable |= word(4) << 32
 	}
-	if revision == revision3 {
+	if revision == revision3 { // this revision adds the root user of a user namespace
 		s.root = uint32(word(5))
 	}
 	return s, nil
@@ -95,12 +97,13 @@ func decode(p []byte) (set, error) {
 // text formats s, the capabilities of the file at path, as an argument for setcap. It returns "" if the file has none.
 func text(path string, s set) (string, error) {
 	if s.raw == nil {
-		return "", nil
+		return "", nil // the file has no capability attribute
 	}
-	if s.root != 0 {
+	if s.root != 0 { // the capabilities apply only in a user namespace
 		return "", fmt.Errorf("%s, of root id %d: %w", path, s.root, ErrNamespaced)
 	}
 
+	// Read the capabilities again with package capability, which can look up each one separately.
 	caps, err := capability.NewFile2(path)
 	if err == nil {
 		err = caps.Load()

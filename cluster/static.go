@@ -157,7 +157,8 @@ func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
 				members[got.index].Leader = got.member.Leader
 			}
 		case <-probeCtx.Done():
-			// Members that have not responded by now stay unhealthy.
+			// After the timeout no iteration waits any more, so members that have not responded stay unhealthy. That is
+			// an error only if the caller's context is done.
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}

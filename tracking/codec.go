@@ -22,8 +22,10 @@ var formatPrefix = fmt.Appendf(nil, `{"format":%d,`, Format)
 // checkFormat returns the format number of a stored value. The error wraps ErrFormat if the format is too new, and
 // ErrDamaged if the value has none.
 func checkFormat(data []byte) (int, error) {
+	// Most values begin with the current format and have no second "format" key, which could override it. Skip parsing
+	// them here, since decoding validates the JSON later.
 	if bytes.HasPrefix(data, formatPrefix) && bytes.Count(data, []byte(`"format":`)) == 1 {
-		return Format, nil // the common case; decoding validates the JSON later
+		return Format, nil
 	}
 
 	var head struct {

@@ -83,7 +83,8 @@ func decode(data []byte, v any) (Extra, error) {
 func decodeField(data []byte, f reflect.Value) error {
 	switch {
 	case !isBare(f.Type()) || string(data) == "null":
-		// f holds no struct, or one whose own JSON methods keep its unknown fields.
+		// Package json suffices: the value is null, or f holds no struct, or the struct has its own JSON methods, which
+		// keep its unknown fields.
 		return json.Unmarshal(data, f.Addr().Interface())
 	case f.Kind() == reflect.Pointer:
 		f.Set(reflect.New(f.Type().Elem()))
@@ -103,14 +104,14 @@ func decodeField(data []byte, f reflect.Value) error {
 		return nil
 	}
 
-	// f is a struct without JSON methods.
+	// f is a struct without JSON methods. decode returns its unknown fields, which go into its field Extra.
 	extra, err := decode(data, f.Addr().Interface())
 	extraOf(f).SetString(string(extra))
 	return err
 }
 
-// encode returns v, a struct without JSON methods, as a JSON object that includes the unknown fields which decode saved
-// in v.Extra. The fields of v win a conflict. They come first and keep their order, which cutLog relies on.
+// encode returns v, a struct without JSON methods, as a JSON object. It includes the unknown fields in v.Extra, unless
+// v has a field of the same name. The fields of v come first and keep their order, which cutLog relies on.
 func encode(v any) ([]byte, error) {
 	object := reflect.ValueOf(v)
 	data, err := json.Marshal(v)
@@ -121,8 +122,9 @@ func encode(v any) ([]byte, error) {
 		return data, nil // the usual case: there are no unknown fields at any depth
 	}
 
-	var known map[string]json.RawMessage
-	if err := json.Unmarshal(data, &known); err != nil {
+	// json.Marshal has left out the unknown fields. Split its output into values by name, to rebuild the object.
+	var knownValues map[string]json.RawMessage
+	if err := json.Unmarshal(data, &knownValues); err != nil {
 		return nil, err
 	}
 	unknown, err := unknownFieldsOf(object)
@@ -130,8 +132,8 @@ func encode(v any) ([]byte, error) {
 		return nil, err
 	}
 
-	// Rebuild the object, starting with the known fields.
-	fields, err := encodeKnownFields(object, known)
+	// List the fields as "name":value, first the known ones and then the unknown ones.
+	encodedFields, err := encodeKnownFields(object, knownValues)
 	if err != nil {
 		return nil, err
 	}
@@ -141,9 +143,9 @@ func encode(v any) ([]byte, error) {
 			return nil, err
 		}
 		withoutBraces := encoded[1 : len(encoded)-1]
-		fields = append(fields, string(withoutBraces))
+		encodedFields = append(encodedFields, string(withoutBraces))
 	}
-	return []byte("{" + strings.Join(fields, ",") + "}"), nil
+	return []byte("{" + strings.Join(encodedFields, ",") + "}"), nil
 }
 
 // unknownFieldsOf returns the JSON fields in the Extra of the struct object, by name. It leaves out any that has the
@@ -227,6 +229,7 @@ func hasExtra(v reflect.Value) bool {
 			if field.Type() == reflect.TypeFor[Extra]() {
 				return true
 			}
+			// Descend only into structs without JSON methods. The others encode their unknown fields themselves.
 			if isBare(field.Type()) && hasExtra(field) {
 				return true
 			}

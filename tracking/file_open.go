@@ -81,11 +81,13 @@ func resolve(path string) (string, error) {
 		return abs, err
 	}
 
-	// The file does not exist, so only its directory can be resolved.
+	// The file does not exist. If Lstat finds something nevertheless, that is a dangling symbolic link.
 	if _, err := os.Lstat(abs); err == nil {
 		return abs, errors.New("a symbolic link to a file that does not exist; " +
 			"remove it, or create the file's directory and name the file itself")
 	}
+
+	// Resolve only the directory.
 	dir, err := filepath.EvalSymlinks(filepath.Dir(abs))
 	if err != nil {
 		return abs, err
@@ -119,16 +121,16 @@ func (f *File) Close() error {
 //
 // It returns the same errors as [NewFile], and the File then stays closed. It does nothing if the File is open.
 func (f *File) Reopen() error {
-	f.writing <- struct{}{}
+	f.writing <- struct{}{} // takes the lock that excludes writers
 	defer func() { <-f.writing }()
 
 	f.mu.Lock()
-	broken := f.broken
+	broken := f.broken // why the File cannot be used
 	f.mu.Unlock()
 	if broken == nil {
-		return nil
+		return nil // the File is open
 	}
-	if !errors.Is(broken, fs.ErrClosed) {
+	if !errors.Is(broken, fs.ErrClosed) { // Reopen undoes only Close, and does not repair a disk error
 		return fmt.Errorf("tracking: open %s again: %w", f.path, broken)
 	}
 

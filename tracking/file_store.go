@@ -72,6 +72,7 @@ func (f *File) Swap(ctx context.Context, key string, old Revision, value []byte)
 		return "", err
 	}
 
+	// Take the lock f.writing, which is a channel so that ctx can end the wait.
 	select {
 	case f.writing <- struct{}{}:
 	case <-ctx.Done():

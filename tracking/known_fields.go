@@ -5,9 +5,9 @@ import (
 	"reflect"
 )
 
-// knownEnd returns the length of the JSON value that data begins with, if its objects have only the exact field names
-// of t. There are then no unknown fields to preserve, and a plain json.Unmarshal suffices. Otherwise knownEnd returns
-// -1, as it also may for white space or null. It does not validate the syntax.
+// knownEnd returns the length of the JSON value that data begins with, provided that all its keys are exact field names
+// of t. Such a value has no unknown fields to preserve, so a plain json.Unmarshal suffices. For any other value, and
+// possibly for white space or null, knownEnd returns -1. It does not validate the syntax.
 //
 // t is a struct without JSON methods, or a pointer to or slice of such structs.
 func knownEnd(data []byte, t reflect.Type) int {
@@ -20,7 +20,8 @@ func knownEnd(data []byte, t reflect.Type) int {
 		return -1
 	}
 
-	// This release writes the fields in order, so each search starts after the field that was found last.
+	// walk returns the length of the object, or -1 if the callback rejects a key. Keys are usually in the order of the
+	// struct, so each search for a field starts after the one that was found last.
 	searchFrom := 0
 	return walk(data, func(key, rest []byte) bool {
 		i, fieldType := fieldNamed(t, key, searchFrom)
@@ -32,6 +33,8 @@ func knownEnd(data []byte, t reflect.Type) int {
 		if !isBare(fieldType) {
 			return true // the field is no object, or its own methods keep its unknown fields
 		}
+
+		// The field holds a struct without JSON methods, whose keys must be known too.
 		value := bytes.TrimPrefix(rest, []byte(":"))
 		return knownEnd(value, fieldType) >= 0
 	})

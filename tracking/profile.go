@@ -172,13 +172,13 @@ func (r Run) finalState() string {
 }
 
 // working returns the address and state of the member that is upgrading, or else of the one upgraded last. Both are ""
-// before the first turn. Of several active turns it picks the oldest. If the address is unknown, it returns the
-// member's ID instead.
+// before the first member begins. If the address is unknown, node is the member's ID.
 func (r Run) working() (node, state string) {
 	if len(r.Turns) == 0 {
 		return cmp.Or(r.LastAddr, r.LastMember), r.LastState
 	}
 
+	// r.Turns has an entry for each member that is upgrading. Report the one that began first.
 	oldest := r.Turns[0]
 	for _, turn := range r.Turns[1:] {
 		if turn.Began.Before(oldest.Began) {
@@ -191,6 +191,8 @@ func (r Run) working() (node, state string) {
 	if oldest.Text != "" {
 		state += ": " + oldest.Text
 	}
+
+	// Mention the other members of the wave. r.Wave is valid only if its field Of names this run.
 	if others := len(r.Turns) - 1; others > 0 && r.Wave.Of == r.ID {
 		state += fmt.Sprintf(" (wave %d, with %d more in flight)", r.Wave.Number, others)
 	}

@@ -47,7 +47,8 @@ func (c *RunCodec) Decode(data []byte) (Run, error) {
 }
 
 // read updates the cache of decoded event log lines to match raw, the elements of the log's JSON array, and reports
-// whether it could parse them. It decodes only the lines that are not cached yet.
+// whether it could parse them. A log drops lines at its start and gains lines at its end, so read decodes only the
+// lines that were added.
 func (c *RunCodec) read(raw []byte) bool {
 	dropped, overlaps := c.droppedLines(raw)
 	if !overlaps { // no cached line can be reused
@@ -55,14 +56,15 @@ func (c *RunCodec) read(raw []byte) bool {
 		return c.add(raw, 0)
 	}
 
-	// Reuse the other cached lines, whose offsets move to the front.
+	// Keep the cached lines after the dropped ones. c.ends holds the end offset of each line in c.raw, the previous
+	// JSON, so subtract the length of the dropped part.
 	shift := c.startOf(dropped)
 	next := RunCodec{lines: slices.Clone(c.lines[dropped:])}
 	for _, end := range c.ends[dropped:] {
 		next.ends = append(next.ends, end-shift)
 	}
 
-	// Parse only the added lines, which follow the reused ones after a comma.
+	// If raw has more than the reused lines, skip the comma after them and decode the rest.
 	reusedLen := len(c.raw) - shift
 	if len(raw) > reusedLen && !next.add(raw[reusedLen+1:], reusedLen+1) {
 		return false
@@ -119,6 +121,7 @@ func (c *RunCodec) add(raw []byte, at int) bool {
 
 // Encode is like [Run.Encode], but reuses the JSON of the log lines that r shares with the last decoded value.
 func (c *RunCodec) Encode(r Run) ([]byte, error) {
+	// Skip the cache if there is no log, or if the log is not the last field because unknown fields (Extra) follow it.
 	if r.Extra != "" || len(r.Log) == 0 {
 		return r.Encode()
 	}

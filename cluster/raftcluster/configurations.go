@@ -61,43 +61,46 @@ func byID(servers []raft.Server) {
 	stable.Sort(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
-// observe tracks whether latest, raft's newest configuration, is committed, which raft does not expose. The log entry
-// of that configuration is at or before lastIndex, so it is committed once commitIndex has reached that bound. leads
-// means that the local member is the leader. The caller holds c.mu.
+// observe records latest, raft's newest configuration, and works out whether it is committed, which raft does not
+// expose. lastIndex and commitIndex are those of the local log, and leads means that the local member is the leader.
+// The caller holds c.mu.
 func (c *configurations) observe(latest []raft.Server, leads bool, lastIndex, commitIndex uint64, now time.Time) {
 	pending := len(c.unconfirmed)
 	if pending == 0 && slices.Equal(latest, c.committed) {
-		return
+		return // nothing has changed
 	}
 
-	// A new configuration starts out unconfirmed, and without a bound (c.last). That includes a return to the committed
-	// configuration, since the one in between may have been committed.
+	// Add latest to the unconfirmed configurations, unless it is already the newest of them. This also applies to a
+	// return to the committed configuration, since the one in between may have been committed.
 	isNew := pending == 0 || !slices.Equal(latest, c.unconfirmed[pending-1])
 	if isNew {
 		forgotten := max(0, pending-maxUnconfirmed+1) // makes room for latest
 		c.unconfirmed = append(c.unconfirmed[forgotten:], latest)
 		c.since = now
-		c.last = unknown // the largest index, which commitIndex never reaches
+		c.last = unknown // c.last is an upper bound for the log index of latest; unknown is the largest index
 	}
 
-	// Set the bound. On a follower, lastIndex may lag behind the configuration, so it is used only after storeDelay.
+	// The entry of latest is in the log, so lastIndex is an upper bound for its index. On a follower, lastIndex may
+	// lag behind the configuration, so it is trusted only after storeDelay.
 	if leads || now.Sub(c.since) >= storeDelay {
-		// The bound can only fall: if the log was truncated and this configuration survived, its entry is at or before
-		// the new end.
+		// Keep the lowest bound. lastIndex falls if the log is truncated, and a configuration that survives that is at
+		// or before the new end.
 		c.last = min(lastIndex, c.last)
 	}
 
+	// Once the log is committed up to the bound, so is latest.
 	if commitIndex >= c.last {
 		c.committed = latest
 		c.unconfirmed = nil
 	}
 }
 
-// list merges the committed raft configuration with those not yet known to be committed, any of which may be in effect.
-// It returns their servers sorted by ID, and marks as confirmed those that are the same in all. The caller holds c.mu.
+// list returns the servers of every raft configuration that may be in effect, sorted by ID. Those are the committed
+// configuration and the unconfirmed ones after it. A server is marked as confirmed if it is the same in all of them.
+// latest is raft's newest configuration, already sorted. The caller holds c.mu.
 func (c *configurations) list(latest []raft.Server) []listedServer {
 	all := make([]listedServer, 0, len(latest))
-	if len(c.unconfirmed) == 0 { // latest, which the caller has sorted, is the committed configuration
+	if len(c.unconfirmed) == 0 { // latest is committed, so no other configuration can be in effect
 		for _, s := range latest {
 			all = append(all, listedServer{s, true})
 		}

@@ -78,7 +78,7 @@ func Join(c JoinConfig) (*Node, error) {
 	}
 
 	// Wrap keeps the record in raft's snapshots, so the record is lost if raft has one but did not restore it.
-	fsm := wrapper.layer()
+	fsm := wrapper.layer() // the state machine that Wrap has put around the application's
 	snapshotIndex := lastSnapshot(c.Raft)
 	if snapshotIndex > 0 && fsm.snapshots && !fsm.record.originKnown() {
 		return nil, fmt.Errorf("raftcluster: raft did not restore its snapshot of entry %d, "+
@@ -88,10 +88,14 @@ func Join(c JoinConfig) (*Node, error) {
 
 	peers := newPeers(c)
 	progress := progress{raft: c.Raft, fsm: fsm, logs: c.Logs}
+
+	// portExposure records whether the members' port accepts unauthenticated connections. A port that is shared with
+	// raft tracks that itself.
 	portExposure := new(exposure)
-	if layer, ok := c.Members.(members); ok {
-		portExposure = &layer.s.exposure // the port is shared with raft
+	if sharedPort, ok := c.Members.(members); ok {
+		portExposure = &sharedPort.s.exposure
 	}
+
 	member, err := New(Config{
 		Raft:           c.Raft,
 		Local:          c.Local,

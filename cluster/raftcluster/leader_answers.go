@@ -44,7 +44,9 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 
 	switch kind {
 	case askPing:
-		if index, n := binary.Uvarint(argument); n > 0 { // older library versions send no index
+		// A ping carries the caller's commit index, and succeeds only once the local log has that entry. A ping from
+		// an older library version has no index, and succeeds at once.
+		if index, n := binary.Uvarint(argument); n > 0 {
 			if err := m.awaitStored(ctx, index); err != nil {
 				return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w",
 					m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
@@ -102,14 +104,14 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 		switch {
 		case ctx.Err() != nil:
 			return nil, fmt.Errorf("%w, after: %v", context.Cause(ctx), lastErr)
-		case hangUps == maxHungUp && request[1] == askIndex:
+		case hangUps == maxHungUp && request[1] == askIndex: // the second byte is the kind of request
 			// A leader that keeps closing connections without a reply probably runs a binary without this library.
-			// A starting server would wait for its Sync in vain.
+			// Give up, because a server that calls Sync at startup would otherwise wait in vain.
 			return nil, fmt.Errorf("the leader %s does not seem to include leaderlast yet: %w: %w",
 				m.leader(), errHungUp, errors.ErrUnsupported)
 		case m.c.Raft.State() == raft.Shutdown:
 			return nil, fmt.Errorf("%s: %w", m.c.Local, raft.ErrRaftShutdown)
-		case !errors.Is(err, errAgain):
+		case !errors.Is(err, errAgain): // the failure is not temporary
 			return nil, err
 		}
 
@@ -162,15 +164,16 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 		done <- reply{data, err}
 	}()
 
+	// Wait for the reply. Get the channel before each check of the leader, so that no change is missed.
 	for {
-		changed := m.LeaderChanged()
-		if _, now := m.c.Raft.LeaderWithID(); now != leader {
+		leaderChanged := m.LeaderChanged()
+		if _, current := m.c.Raft.LeaderWithID(); current != leader {
 			return nil, fmt.Errorf("the former leader %s has not answered: %w", leader, errAgain)
 		}
 		select {
 		case r := <-done:
 			return r.data, r.err
-		case <-changed:
+		case <-leaderChanged:
 		case <-ctx.Done():
 			return nil, fmt.Errorf("the leader %s has not answered: %w", leader, context.Cause(ctx))
 		}

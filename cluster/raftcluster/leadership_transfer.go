@@ -89,13 +89,13 @@ func (m *Member) isOtherVoter(s listedServer) bool {
 // electionTime is how long awaitSuccessor waits for a new leader.
 const electionTime = 5 * time.Second
 
-// transfer asks raft to transfer leadership to s, and returns nil if the local member no longer leads. The new leader
-// need not be s.
+// transfer asks raft to transfer leadership to s, and waits for the election. It returns nil if the local member no
+// longer leads, even if the new leader is not s.
 func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 	for attempt := 0; ; attempt++ {
 		err := m.wait(ctx, func() raft.Future { return m.c.Raft.LeadershipTransferToServer(s.ID, s.Address) })
 		switch {
-		case err == nil || errors.Is(err, raft.ErrNotLeader):
+		case err == nil || errors.Is(err, raft.ErrNotLeader): // the local member has stepped down, now or earlier
 			return m.awaitSuccessor(ctx)
 		case errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
 			// An earlier transfer is pending and cannot be cancelled. Raft queues only one and rejects others, so
@@ -106,6 +106,7 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 			return fmt.Errorf("to %s: %w", s.ID, err)
 		}
 
+		// Retry after a delay, unless the earlier transfer has succeeded meanwhile.
 		if !m.leads() {
 			return m.awaitSuccessor(ctx)
 		}

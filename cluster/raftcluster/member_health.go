@@ -66,10 +66,10 @@ func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge
 	m.health.mu.Lock()
 	defer m.health.mu.Unlock()
 
-	// If any result is too old, probe all members again, so that the results have a similar age.
+	// If any cached result is missing or too old, reuse no finished probe, so that all results have a similar age.
 	for _, server := range servers {
 		if shouldProbe(server) && !m.health.answers[server.ID].recent(server.Server, maxAge) {
-			maxAge = 0 // only probes that are still running count as recent below
+			maxAge = 0 // a running probe still counts as recent
 		}
 	}
 

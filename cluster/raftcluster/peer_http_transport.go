@@ -168,7 +168,7 @@ func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byt
 // RoundTrip sends r over the members' port to the member whose upgrade API has the URL of r. It fails for any other
 // URL.
 func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
-	to, below, err := p.resolve(r.URL)
+	to, pathInAPI, err := p.resolve(r.URL)
 	if err != nil {
 		if r.Body != nil {
 			r.Body.Close()
@@ -181,7 +181,7 @@ func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
 	inner.Host = cmp.Or(r.Host, r.URL.Host)
 	inner.URL.Scheme = "http"
 	inner.URL.Host = hostOf(to.Address)
-	inner.URL.Path = below
+	inner.URL.Path = pathInAPI
 	inner.URL.RawPath = ""
 
 	res, err := p.transport.RoundTrip(inner)

@@ -84,6 +84,7 @@ func (m *Machine) swap(c command) outcome {
 		return outcome{rev: m.recent[i].rev}
 	}
 
+	// c.old is the revision that the writer has read, and expects the key to have still.
 	current := m.values[c.key]
 	if c.old > current.rev {
 		// The revisions of a key grow, and the writer saw a later one than m has. So m lacks writes, perhaps of a

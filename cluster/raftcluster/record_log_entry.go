@@ -42,8 +42,8 @@ func (c command) encode() []byte {
 	return append(b, c.value...)
 }
 
-// decodeCommand decodes a command, whose value aliases data. The error wraps tracking.ErrFormat for a command of a
-// newer library version.
+// decodeCommand decodes a compare-and-swap command: a header, an ID, the expected revision, the key and the value. The
+// value aliases data. The error wraps tracking.ErrFormat for a command of a newer library version.
 func decodeCommand(data []byte) (command, error) {
 	var c command
 	rest, ours := bytes.CutPrefix(data, []byte(magic))
@@ -54,7 +54,7 @@ func decodeCommand(data []byte) (command, error) {
 		return c, fmt.Errorf("command %d in format %d: %w", rest[1], rest[0], tracking.ErrFormat)
 	}
 
-	// If the ID is cut short, nothing remains for the revision, which is then reported.
+	// The ID needs no length check. A truncated one leaves rest empty, so reading the next field fails.
 	idLen := copy(c.id[:], rest[2:])
 	rest = rest[2+idLen:]
 

@@ -73,14 +73,17 @@ func (m *Machine) Restore(data []byte) error {
 	}
 
 	// Validate the whole snapshot before changing m.
-	values := map[string]value{}
+	restored := map[string]value{}
 	for key, entry := range saved.Keys {
+		// Revisions begin at 1, and the counter holds the last one that was issued.
 		if entry.Rev == 0 || entry.Rev > saved.Counter {
 			return fmt.Errorf("raftcluster: restore the record: revision %d of %s, of %d: %w",
 				entry.Rev, key, saved.Counter, tracking.ErrDamaged)
 		}
-		values[key] = value{rev: entry.Rev, data: append([]byte{}, entry.Value...)}
+		restored[key] = value{rev: entry.Rev, data: append([]byte{}, entry.Value...)}
 	}
+
+	// The recent swaps keep a retried command from being applied twice.
 	var recent []appliedSwap
 	for _, swap := range saved.Recent {
 		id, err := hex.DecodeString(swap.ID)
@@ -93,9 +96,9 @@ func (m *Machine) Restore(data []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.counter = saved.Counter
-	m.values = values
+	m.values = restored
 	m.recent = recent
-	m.formatErr = nil
+	m.formatErr = nil // forget any command in a newer format, since the snapshot replaces the whole state
 	m.origin = origin{known: true}
 	m.wake()
 	return nil

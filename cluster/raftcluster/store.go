@@ -115,7 +115,8 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 	}
 
 	swap := command{key: key, value: value}
-	if old != "" {
+	if old != "" { // an empty revision means that the key must not exist yet
+		// This store issues only positive numbers, each in exactly one spelling.
 		expected, err := strconv.ParseUint(string(old), 10, 64)
 		if err != nil || expected == 0 || revision(expected) != old {
 			return "", fmt.Errorf("raftcluster: swap %s: %q is not a revision of this store: %w",
@@ -124,7 +125,8 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 		swap.old = expected
 	}
 
-	// The ID lets the Machine apply the swap only once, however often it is proposed.
+	// The command's ID is the Store's ID followed by a counter. It lets the Machine apply the swap only once, however
+	// often it is proposed.
 	copy(swap.id[:], s.id[:])
 	binary.BigEndian.PutUint64(swap.id[len(s.id):], s.swaps.Add(1))
 
@@ -143,22 +145,23 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 // Commands that this library version does not know never reach the log.
 func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 	m := s.c.Member
-	c, err := decodeCommand(data)
+	swap, err := decodeCommand(data)
 	if err == nil {
-		err = tracking.Check(c.key, c.value)
+		err = tracking.Check(swap.key, swap.value)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the leader %s: %w; %w", m.c.Local, err, errRefused)
 	}
 
-	// This read only checks that the local state is complete.
-	if _, _, err := s.c.Machine.load(c.key); err != nil {
+	// Ignore the value: load is called because it fails if the leader's copy of the record may be incomplete.
+	if _, _, err := s.c.Machine.load(swap.key); err != nil {
 		return nil, fmt.Errorf("the leader %s: %w", m.c.Local, err)
 	}
 	if !m.leads() {
 		return nil, fmt.Errorf("%s does not lead: %w", m.c.Local, errAgain)
 	}
 
+	// Append the command to the raft log, and wait until the state machine has applied it.
 	entry := raft.Log{Data: s.c.Wrap(bytes.Clone(data)), Extensions: s.c.extensions}
 	var future raft.ApplyFuture
 	apply := func() raft.Future {
@@ -194,16 +197,17 @@ func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tr
 			return nil, "", fmt.Errorf("raftcluster: wait: %w", context.Cause(ctx))
 		}
 
-		leaderChanges, leaderChanged := s.c.Member.leadership.watch()
-		keys, counter, changed, machineErr := s.c.Machine.changedSince(from.counter)
-		now := position{counter, leaderChanges}.String(s.boot)
+		// A position consists of the record's revision counter and the number of leadership changes.
+		changeCount, leaderChanged := s.c.Member.leadership.watch()
+		keys, counter, valueChanged, machineErr := s.c.Machine.changedSince(from.counter)
+		now := position{counter, changeCount}.String(s.boot)
 
 		// A result without keys means that any key may have changed.
 		var poll <-chan time.Time // nil, unless the select below must time out
 		switch {
 		case !known || from.counter > counter: // since is not a position of this Store
 			return nil, now, nil
-		case leaderChanges != from.leaderChanges:
+		case changeCount != from.leaderChanges: // leadership has changed
 			return nil, now, nil
 		case machineErr != nil: // the Machine cannot detect changes, so report a possible one at intervals
 			if time.Since(began) >= blindPollInterval {
@@ -215,7 +219,7 @@ func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tr
 		}
 
 		select {
-		case <-changed:
+		case <-valueChanged:
 		case <-leaderChanged:
 		case <-poll:
 		case <-ctx.Done():

@@ -96,11 +96,13 @@ func (m *Member) syncAsLeader(ctx context.Context) (uint64, error) {
 		return 0, fmt.Errorf("%s does not lead: %w", m.c.Local, errAgain)
 	}
 
-	// After the first Barrier of a term the commit index is current, so try to avoid writing another.
+	// If this term has had a Barrier, the commit index is current. Then try to avoid writing another Barrier.
 	if barrierIndex, hasBarrier := m.barrier.indexIn(term); hasBarrier {
 		if err := m.verifyLeadsSince(ctx, term); err != nil {
 			return 0, err
 		}
+
+		// The state machine is up to date if nothing was committed after the Barrier, or if it catches up promptly.
 		commit := m.c.Raft.CommitIndex()
 		if barrierIndex >= commit || m.appliedSoon(ctx, commit) {
 			return m.c.Applied(), nil

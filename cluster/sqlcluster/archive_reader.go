@@ -64,9 +64,10 @@ func (r *reader) acquire() error {
 			gotSlot bool
 		)
 
+		// $2 is the digest, $3 the ID of the stored copy ("" at first), $4 this reader, and $5 the number of slots.
 		// The statement has these steps:
-		//   - copy finds the stored copy: by its digest at first, and by r.id once that is set.
-		//   - free picks a slot that already belongs to r, or else a random one that is unused or has expired.
+		//   - copy finds the stored copy: by its ID if that is known, and otherwise by its digest.
+		//   - free picks a slot that already belongs to this reader, or else a random one that is unused or expired.
 		//   - taken leases that slot, unless another reader was faster.
 		err := r.db.run(r.ctx, r.db.work, &statement{
 			text: `,
@@ -85,7 +86,7 @@ func (r *reader) acquire() error {
 		case err != nil:
 			return err
 		case id == "":
-			return fs.ErrNotExist
+			return fs.ErrNotExist // there is no stored copy
 		case gotSlot:
 			r.id = id
 			r.size = size
@@ -100,14 +101,14 @@ func (r *reader) acquire() error {
 	}
 }
 
-// fetch loads the next chunks of the archive into r.data, beginning with the one that holds r.offset. It also renews
-// the lease on r's download slot when that is due, and waits for a new slot if the lease was lost.
+// fetch loads the next chunks of the archive into r.data, beginning with the one that holds r.offset. A download needs
+// one of a limited number of slots, so fetch waits for a new slot if r has lost its own.
 func (r *reader) fetch() error {
 	first := r.offset / chunkSize
 	start := first * chunkSize
 	for {
 		began := time.Now()
-		data, holdsSlot, err := r.queryChunks(first, r.batch)
+		data, holdsSlot, err := r.queryChunks(first, r.batch) // r.batch is the number of chunks in one query
 		if err != nil && r.batch > 1 {
 			r.batch = 1 // the link may have become too slow for a batch
 			continue
@@ -122,6 +123,7 @@ func (r *reader) fetch() error {
 			continue
 		}
 
+		// The batch must be full, unless it reaches the end of the archive.
 		want := min(r.batch*chunkSize, r.size-start)
 		if int64(len(data)) != want {
 			return fmt.Errorf("the chunks from %d on have %d bytes, want %d: %w",
@@ -137,7 +139,7 @@ func (r *reader) fetch() error {
 // queryChunks reads up to count chunks, beginning with the one numbered first, and reports whether r still holds its
 // download slot. It renews the lease if that is due, and discards r.data.
 func (r *reader) queryChunks(first, count int64) ([]byte, bool, error) {
-	// Reuse the buffer of r.data. r gives it up, because after an error the statement may still be writing to it.
+	// Reuse the buffer of r.data. Detach it from r, because a failed statement may keep writing to it.
 	data := r.data
 	r.data = nil
 	holdsSlot := false
@@ -155,8 +157,9 @@ func (r *reader) queryChunks(first, count int64) ([]byte, bool, error) {
 		}
 	}
 
-	// The result has one row for each chunk, because concatenating them would cost the database more than reading and
-	// sending them. Without a lease, it has one row without data.
+	// The statement finds the lease of this reader ($2), renews it if that is due, and selects the chunks from $3 up
+	// to $4. Without a lease, it yields one row without data. Each chunk has its own row, because concatenating them
+	// would cost the database more than reading and sending them.
 	err := r.db.run(r.ctx, r.db.work, &statement{
 		text: `,
 			lease AS (SELECT archive FROM @readers WHERE fleet = $1 AND holder = $2),

@@ -49,6 +49,7 @@ func (a archives) Put(ctx context.Context, want archive.Digest, r io.Reader) (ar
 // upload stores the content of r in chunks under id, and then makes the archive visible under its digest. If want is
 // set, the digest must match it.
 func (a archives) upload(ctx context.Context, id string, want archive.Digest, r io.Reader) (archive.Digest, error) {
+	// Create the archive's row, in which $2 is id. The row has no digest yet, so readers do not find it.
 	err := a.uploadStep(ctx, id, `,
 		begun AS (INSERT INTO @archives (id, fleet, size, expires) SELECT $2::text, $1, 0, `+uploadExpires+` FROM here
 			ON CONFLICT DO NOTHING)
@@ -65,8 +66,9 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 		return "", fmt.Errorf("have %s, want %s: %w", got, want, archive.ErrDigest)
 	}
 
-	// The step complete sets the digest only if the chunks add up to size, since a failover may have lost some. The
-	// step replaced then hides earlier copies with that digest, which may be corrupt.
+	// Publish the archive with its digest ($3) and size ($4). The statement has these steps:
+	//   - complete sets the digest only if the chunks add up to the size, since a failover may have lost some.
+	//   - replaced then hides earlier copies with that digest, which may be corrupt.
 	return got, a.uploadStep(ctx, id, `,
 		complete AS (UPDATE @archives SET digest = $3, size = $4::bigint, expires = now()
 			WHERE id = $2 AND $4 = (SELECT coalesce(sum(length(data)), 0) FROM @chunks WHERE archive = $2) RETURNING id),

@@ -84,18 +84,20 @@ func (h *history) position() string { return h.epoch + "." + strconv.FormatInt(h
 // after returns the keys that have changed after position, a token from an earlier Wait. known is false if the cached
 // changes cannot answer that.
 func (h *history) after(position string) (keys []string, known bool) {
+	// A position is an epoch and a revision. Each process has its own epoch, and renews it after a gap in its history.
 	epoch, number, _ := strings.Cut(position, ".")
 	rev, err := strconv.ParseInt(number, 10, 64)
 	if err != nil {
 		return nil, false
 	}
 	if h.epoch == "" || epoch != h.epoch {
-		return nil, false // the token is from another process, or from before a gap
+		return nil, false // the position is from another process, or from before a gap
 	}
 	if rev < h.floor || rev > h.at.Rev {
-		return nil, false // the cached changes do not cover that revision
+		return nil, false // the cache covers only the revisions from h.floor to h.at.Rev
 	}
 
+	// Collect the changes from the newest back to rev.
 	for _, c := range slices.Backward(h.changes) {
 		if c.rev <= rev {
 			break

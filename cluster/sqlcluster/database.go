@@ -75,8 +75,8 @@ const withHere = `WITH here AS (
 	WHERE f.fleet = $1 AND h.fleet = $1 AND NOT pg_is_in_recovery()
 		AND (SELECT max(needs) FROM @version) <= ` + schemaVersion + ` AND ` + hasKeys + `)`
 
-// run executes the SQL statement s, within the time limit of l. A lane such as l is a queue that runs one statement at
-// a time, and so uses at most one connection.
+// run executes the SQL statement s in the lane l. A lane is a queue with a time limit. It runs one statement at a time,
+// and so uses at most one connection.
 //
 // run returns as soon as ctx is done or the limit expires, but s may continue. The lane stays occupied until the driver
 // returns.
@@ -118,8 +118,10 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 	case <-ctx.Done():
 		return d.callerError(ctx)
 	case <-limit.Done():
+		// A cancellation is not a timeout. At this point only the goroutine cancels limit, and it does so after its
+		// send to done, so the result is ready.
 		if errors.Is(limit.Err(), context.Canceled) {
-			return <-done // not a timeout: the goroutine has called cancel, after sending its result
+			return <-done
 		}
 		return d.limitError(limit)
 	}
@@ -147,7 +149,8 @@ func (d *database) callerError(ctx context.Context) error {
 // runWithRetries executes s, and retries after transient failures. It checks or creates the tables only after a failure
 // that they could explain, so startup costs nothing extra if they exist.
 func (d *database) runWithRetries(ctx context.Context, s *statement) error {
-	// Each connection that was idle or kept while the server restarted or failed over fails once.
+	// After a restart or failover of the server, each idle or reserved connection fails once. Allow that many retries,
+	// and one more.
 	reconnectsLeft := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
 	const maxSchemaChecks = 5
 	schemaChecks := 0 // once this is positive, every attempt first checks or creates the tables
@@ -166,20 +169,20 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 		// An access error, such as a missing privilege, is final once the tables have been checked.
 		uncheckedAccessError := !checkSchema && strings.HasPrefix(code, accessClass)
 		switch {
-		case code == serializationFailure || code == deadlock:
+		case code == serializationFailure || code == deadlock: // another transaction has interfered
 			delay := jitter(backoff.Delay(try, time.Millisecond, 64*time.Millisecond))
 			if wait.For(ctx, delay) != nil {
 				return err
 			}
 
 		case suggestsMissingTables(err) || uncheckedAccessError:
-			schemaChecks++
+			schemaChecks++ // makes the next attempt check the tables
 			if schemaChecks > maxSchemaChecks {
 				return fmt.Errorf("the tables in schema %s keep changing, or hide their rows from the role: %w",
 					quote(d.schema), err)
 			}
 
-		case isNotPrimary(err):
+		case isNotPrimary(err): // the connection leads to a standby, and a new one may reach the primary
 			reconnectsLeft--
 
 		case isBroken(err):
@@ -198,7 +201,7 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 
 // attempt runs s once on conn, and releases conn. If checkSchema is set, it first checks or creates the tables.
 func (d *database) attempt(ctx context.Context, conn *sql.Conn, s *statement, checkSchema bool) error {
-	running, cancel := d.pool.extend(ctx)
+	running, cancel := d.pool.extend(ctx) // may briefly outlast ctx, to save a connection that cannot be replaced
 	defer cancel()
 
 	var err error
@@ -216,13 +219,16 @@ func (d *database) attempt(ctx context.Context, conn *sql.Conn, s *statement, ch
 		d.expected.Store(true)
 		usable = true
 	case isNotPrimary(err):
-		// After a failover, conn may still lead to the former primary. End its session, so that no pool lends it again.
+		// conn is not usable: after a failover, it may still lead to the former primary. End its session, so that no
+		// pool lends it again.
 		endSession(running, conn)
 	default:
 		// The statement has failed, but the connection is intact if the server itself has reported that.
 		serverAnswered := sqlState(err) != "" || errors.Is(err, sql.ErrNoRows)
 		usable = serverAnswered && !isBroken(err)
 	}
+
+	// Drivers close the connection of a cancelled statement, so conn is also unusable if running is done.
 	d.pool.put(conn, usable && running.Err() == nil)
 	return err
 }

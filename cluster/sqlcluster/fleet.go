@@ -45,6 +45,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// check returns an error that wraps fs.ErrInvalid and names the first invalid setting of c, or nil if all are valid.
 func (c Config) check() error {
 	isText := func(s string, limit int) bool {
 		return len(s) <= limit && utf8.ValidString(s) && !strings.Contains(s, "\x00")

@@ -35,7 +35,7 @@ func (p *poller) round(m *membership) error {
 	const maxJoinAttempts = 10
 	for range maxJoinAttempts {
 		if !m.isLive() {
-			_, err := p.poll(ctx, nil) // without a heartbeat
+			_, err := p.poll(ctx, nil) // m is nil or has stopped, so poll without a heartbeat
 			return err
 		}
 		result, err := p.poll(ctx, m)
@@ -43,13 +43,14 @@ func (p *poller) round(m *membership) error {
 			return err
 		}
 
-		listedHealthy := result.Healthy != nil && *result.Healthy
+		listedHealthy := result.Healthy != nil && *result.Healthy // Healthy is nil if m has no row
 		if m.entered && listedHealthy {
 			return p.maintainFleet(ctx, m, result)
 		}
 
-		// m is new, was evicted or was marked as unhealthy, so join. The next poll shows whether that has worked.
-		// Use m.ctx, so that a stopped member does not join. result.Leaves guards against a Leave since the poll.
+		// m is new, was evicted or was marked as unhealthy, so join. The next poll shows whether that has worked: enter
+		// does nothing if a member has called Leave since this poll. m.ctx keeps a stopped member from joining, and
+		// the error is then ignored.
 		if err := m.enter(m.ctx, result.Leaves, p.promised); err != nil && m.isLive() {
 			return err
 		}
@@ -84,16 +85,18 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 		id = m.id
 	}
 
-	// Only this goroutine writes these fields, so it reads them without the lock.
-	record := p.history.at
-	members := p.view.at
+	// Get the revisions that the last poll has seen, and the heartbeat interval to announce. Only this goroutine
+	// writes these fields, so it reads them without the lock.
+	recordAt := p.history.at
+	membersAt := p.view.at
 	promise := interval(p.config.Heartbeat, len(p.view.healthy))
 
-	// The statement has these steps:
+	// $2 is the local member, and $3 the seconds without a heartbeat after which it is unhealthy. $4 and $5 are the
+	// last seen revision and tag of the record, and $6 and $7 those of the members. The statement has these steps:
 	//   - me is the heartbeat. The column since marks the start of uninterrupted heartbeats. A gap of more than two
 	//     intervals resets that column, and so does a restart of the server.
 	//   - known tells whether the change log has all changes of members since the last poll. If not, all are fetched.
-	//   - The SELECT builds a pollResult as JSON.
+	//   - The SELECT builds a pollResult as JSON. Duty means that this member has to handle missed heartbeats.
 	var answer []byte
 	err := p.db.run(ctx, p.db.beats, &statement{
 		text: `,
@@ -118,7 +121,8 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 			'Duty', CASE WHEN leader = $2 THEN EXISTS (SELECT FROM @members m, me WHERE ` + needsReaping + `)
 				ELSE ` + lacksLeader + ` END
 		)::text FROM here, known`,
-		args: []any{string(id), (missedBeats * promise).Seconds(), record.Rev, record.Tag, members.Rev, members.Tag},
+		args: []any{string(id), (missedBeats * promise).Seconds(), recordAt.Rev, recordAt.Tag,
+			membersAt.Rev, membersAt.Tag},
 		into: []any{&answer},
 	})
 	if err != nil {
@@ -140,13 +144,14 @@ func (p *poller) cache(result pollResult, m *membership, promise time.Duration) 
 	defer p.mu.Unlock()
 	p.promised = promise
 
-	// Extend the history of changed keys, or restart it if it may have a gap. There are three causes of a gap:
-	//   - The change log does not reach back to the last poll.
-	//   - m was evicted, which deletes its keys without logging them.
-	//   - The server has changed. After a failover, it may lack a commit that only a Load has seen.
+	// The history of changed keys may have a gap for three reasons. First, the change log may not reach back to the
+	// last poll.
 	keysUnknown := result.Keys == nil
+	// Second, m may have lost its row by eviction, which deletes its keys without logging them.
 	evicted := m != nil && m.entered && result.Healthy == nil
+	// Third, the server may have a new start time. After a failover, it may lack a commit that only a Load has seen.
 	serverChanged := result.Started != p.started
+
 	if keysUnknown || evicted || serverChanged {
 		p.history.restart(result.Record)
 	} else {
@@ -154,6 +159,7 @@ func (p *poller) cache(result pollResult, m *membership, promise time.Duration) 
 	}
 	p.started = result.Started
 
+	// p.view still names the leader of the previous poll.
 	becameLeader := m != nil && result.Leader == m.id && p.view.leader != m.id
 	if becameLeader {
 		p.active = time.Now() // speeds up the next polls

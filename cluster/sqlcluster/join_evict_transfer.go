@@ -34,10 +34,17 @@ const removeKeys = `,
 	emptied AS (DELETE FROM @record WHERE fleet = $1 AND key = ANY (ARRAY(SELECT unnest(keys) FROM gone)))`
 
 // enter joins the fleet: it inserts or updates the row of m as healthy, and makes m the leader if there is none.
-// interval is the time between its heartbeats. leaves is the fleet's count of Leave calls at the last poll. If that has
-// changed, enter does nothing, because m itself may have left.
+// interval is the time between its heartbeats. leaves is the fleet's count of Leave calls at the last poll. If that
+// count has changed, enter does nothing and returns nil, because m itself may have left.
 func (m *membership) enter(ctx context.Context, leaves int64, interval time.Duration) error {
 	var entered bool
+
+	// The statement has these steps:
+	//   - head advances the fleet's revision with a new tag ($3), and makes m ($2) the leader if there is none. It
+	//     matches no row, and so disables the other steps, unless the count of Leave calls is still $4.
+	//   - entered writes the row of m, with its keys ($5) and the seconds without a heartbeat after which it is
+	//     unhealthy ($6) and evicted ($7).
+	//   - logChange adds m to the change log that the other members poll.
 	err := m.db.run(ctx, m.db.beats, &statement{
 		text: `,
 		head AS (UPDATE @fleets f SET rev = f.rev + 1, tag = $3, leader = CASE f.leader WHEN '' THEN $2::text ELSE f.leader END

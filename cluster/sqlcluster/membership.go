@@ -83,7 +83,8 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	// Wait for the first poll that has sent m's heartbeat, and then for one more at a time until m is listed.
+	// Polls are numbered. Wait for m.firstRound, the first that sends m's heartbeat. While m is not listed, wait for
+	// the poll after the last completed one (p.ended).
 	for round := m.firstRound; ; round = p.ended + 1 {
 		if err := m.check(ctx); err != nil {
 			return nil, err
@@ -91,7 +92,8 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 		if err := p.await(ctx, round); err != nil {
 			return nil, err
 		}
-		// If m is missing, it was evicted, and the poller makes it join again.
+
+		// p.view.healthy has an entry for every member. If m is missing, it was evicted, and the poller rejoins it.
 		if _, listed := p.view.healthy[m.id]; listed {
 			break
 		}

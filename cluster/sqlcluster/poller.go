@@ -88,13 +88,16 @@ func (p *poller) loop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.waiters > 0 || p.member.isLive() {
-		// Sleep until the next poll is due. The state may change meanwhile, so check it again afterwards.
-		idle := p.last.Sub(p.active)
-		due := time.Until(p.last.Add(pollDelay(idle, p.promised)))
-		if due > 0 && !p.urgent {
+		// Polls are more frequent soon after this process was active, and slow down to the heartbeat interval
+		// p.promised. p.last is when the last poll began.
+		sinceActivity := p.last.Sub(p.active)
+		untilDue := time.Until(p.last.Add(pollDelay(sinceActivity, p.promised)))
+
+		// Sleep until the next poll is due, unless one is urgent. The state may change meanwhile, so start over then.
+		if untilDue > 0 && !p.urgent {
 			p.mu.Unlock()
 			select {
-			case <-time.After(due):
+			case <-time.After(untilDue):
 			case <-p.wake:
 			}
 			p.mu.Lock()
@@ -158,14 +161,14 @@ func (p *poller) await(ctx context.Context, round int) error {
 		return err
 	}
 
-	for p.ended < round {
-		// The goroutine keeps polling as long as there are waiters.
+	for p.ended < round { // p.ended is the number of the last completed poll
+		// Register as a waiter, which keeps the polling goroutine running, and wait for the end of its next round.
 		p.waiters++
 		p.startOrWake()
-		end := p.roundEnd
+		roundEnded := p.roundEnd
 		p.mu.Unlock()
 		select {
-		case <-end:
+		case <-roundEnded:
 		case <-ctx.Done():
 		}
 		p.mu.Lock()

@@ -44,7 +44,7 @@ func (r record) Swap(ctx context.Context, key string, old tracking.Revision, val
 	var rev string // the key's revision after the statement, whichever swap wrote it
 	tag := newTag()
 
-	// The statement has these steps:
+	// $2 is the key, $3 the revision old, $4 the tag, and $5 the value. The statement has these steps:
 	//   - found reads the key's revision. Comparing that first lets most conflicts fail without a lock.
 	//   - head increments the fleet's counter. Its lock is held until the commit, so revisions become visible in order.
 	//   - replaced or added writes the value. Each checks the key's row again, which is the decisive comparison.
@@ -64,6 +64,7 @@ func (r record) Swap(ctx context.Context, key string, old tracking.Revision, val
 		return "", fmt.Errorf("sqlcluster: swap %s: %w", key, err)
 	}
 
+	// The swap has succeeded if the key's revision ends in this call's tag.
 	if strings.HasSuffix(rev, "-"+tag) {
 		r.poller.swapped()
 		return tracking.Revision(rev), nil

@@ -92,25 +92,25 @@ func (p *pool) closed() bool {
 	return !errors.Is(err, context.Canceled)
 }
 
-// get returns a database connection, which the caller passes to put. It prefers the connection that p has reserved
-// (p.kept), and otherwise waits for the application's *sql.DB. The caller is counted in p.busy until put.
+// get returns a database connection, which the caller must pass to put. It prefers the connection that p has reserved,
+// and otherwise waits for the application's *sql.DB. p.busy counts the returned connection until put.
 func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 	select {
-	case conn = <-p.kept:
+	case conn = <-p.kept: // the reserved connection is free
 		if !p.closed() {
 			p.busy.Add(1)
-			return p.renew(ctx, conn), nil
+			return p.renew(ctx, conn), nil // renew occasionally replaces the connection
 		}
-		conn.Close() // the application has closed its *sql.DB, which the request below reports
+		conn.Close() // the application has closed its *sql.DB, so asking that for a connection will fail
 	default:
 	}
 
-	// Wait for the *sql.DB, or for another statement to release the reserved connection. If the *sql.DB has capacity,
-	// it gets a head start.
+	// Wait for the *sql.DB, or for another statement to release the reserved connection. If the *sql.DB is not full,
+	// give it a head start to provide a connection, and count that attempt in p.busy until get returns.
 	var headStart time.Duration
 	if !p.full() {
 		headStart = dialTime
-		p.busy.Add(1) // dialing counts as busy too, but only until get returns
+		p.busy.Add(1)
 		defer p.busy.Add(-1)
 	}
 	conn, err = p.await(ctx, headStart)
@@ -144,39 +144,42 @@ func (p *pool) renew(ctx context.Context, kept *sql.Conn) *sql.Conn {
 	return conn
 }
 
-// await returns whichever comes first: a connection from the *sql.DB or, after delay, the reserved connection (p.kept)
-// when another statement releases it.
+// await returns a connection from the *sql.DB or the reserved connection, whichever is available first. It waits for
+// the reserved one only after delay.
 func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 
-	// Whichever side gets a connection first cancels the other.
-	var kept *sql.Conn
-	var waitingForKept sync.WaitGroup
-	waitingForKept.Go(func() {
+	// A goroutine waits for another statement to release the reserved connection, and then cancels the dial.
+	var reserved *sql.Conn
+	var waitingForReserved sync.WaitGroup
+	waitingForReserved.Go(func() {
 		if wait.For(ctx, delay) != nil {
 			return
 		}
 		select {
-		case kept = <-p.kept:
+		case reserved = <-p.kept:
 			cancel()
 		case <-ctx.Done():
 		}
 	})
-	conn, err := p.dial(ctx)
-	cancel()
-	waitingForKept.Wait()
 
-	if kept == nil {
-		return conn, err
+	// Meanwhile, ask the *sql.DB. Then stop the goroutine, and wait until it can no longer set reserved.
+	dialed, err := p.dial(ctx)
+	cancel()
+	waitingForReserved.Wait()
+
+	if reserved == nil {
+		return dialed, err
 	}
 	if err == nil {
-		conn.Close() // both sides got one
+		dialed.Close() // both attempts have succeeded, and only the reserved connection is needed
 	}
-	return kept, nil
+	return reserved, nil
 }
 
-// dial is db.Conn, except that an attempt to open a connection continues after ctx is done. A later statement gets the
-// result. Each statement still makes its own attempt, which may succeed while an earlier one hangs.
+// dial gets a connection from the *sql.DB. Unlike with db.Conn, an attempt to open a connection may continue after ctx
+// is done, so that a later statement can use it. Each statement still makes its own attempt, which may succeed while an
+// earlier one hangs.
 func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
 	if p.db.Stats().Idle > 0 || p.full() {
 		// db.Conn will reuse a connection or wait for one, so there is no attempt to continue. It must obey ctx, since
@@ -197,13 +200,15 @@ func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
 	case <-ctx.Done():
 	}
 
-	// The statement has given up. Let the attempt continue if p.late has a free slot, and otherwise cancel it.
+	// ctx is done. Let the attempt continue in the background if there is a free slot in p.late, which limits the
+	// number of such attempts.
 	select {
 	case p.late <- struct{}{}:
 		p.busy.Add(1)
 		go p.finishLateDial(done)
 		return nil, ctx.Err()
 	default:
+		// There is no free slot. Cancel the attempt, and return its result, which may still be a connection.
 		cancel()
 		result := <-done
 		return result.conn, result.err
@@ -263,13 +268,15 @@ func (p *pool) put(conn *sql.Conn, usable bool) {
 func (p *pool) extend(ctx context.Context) (context.Context, context.CancelFunc) {
 	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
 
-	// The statement's connection is irreplaceable if p should reserve one but has none, and the *sql.DB has none left.
+	// The statement's connection is irreplaceable if all of this holds: p is to reserve a connection for heartbeats,
+	// no reserved connection is free, and the *sql.DB has none left.
 	irreplaceable := func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return p.keeps() && len(p.kept) == 0 && p.full()
 	}
 
+	// When ctx is done, cancel the statement as soon as its connection is replaceable, or after maxOverrun.
 	stop := context.AfterFunc(ctx, func() {
 		defer cancel()
 		deadline := time.Now().Add(maxOverrun)

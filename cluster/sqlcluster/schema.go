@@ -45,7 +45,8 @@ const hasKeys = `(SELECT count(*) FROM pg_catalog.pg_constraint WHERE contype IN
 		upgrade_changes,upgrade_members,upgrade_record,upgrade_archives,upgrade_chunks,upgrade_readers}')
 	AND relnamespace = (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = f.tableoid)))) >= 10`
 
-// prepare creates the tables and the rows of a new fleet, or reports why the database cannot be used.
+// prepare checks the fleet's tables and initial rows, and creates the missing ones if the fleet is new. It fails if the
+// database cannot be used.
 func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 	var (
 		standby, hasSchema bool
@@ -72,7 +73,7 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 
 	if missing := slices.DeleteFunc(tables(), exists); len(missing) > 0 {
 		// Recreating the tables of a fleet that has existed would hide the loss of its data.
-		if d.expected.Load() {
+		if d.expected.Load() { // an earlier statement has found the fleet
 			return d.missingError("the table " + tablePrefix + missing[0].name + " is")
 		}
 		if err := d.create(ctx, conn, hasSchema, missing); err != nil {
@@ -80,6 +81,7 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 		}
 	}
 
+	// The tables exist. Create the fleet's initial rows, unless they are already complete.
 	complete, err := d.checkContents(ctx, conn)
 	if err != nil || complete {
 		return err
@@ -150,8 +152,8 @@ func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {
 	return err
 }
 
-// create creates the missing tables, and the schema if necessary. A script without arguments runs as one transaction.
-// If two processes race, one gets errRaced and checks the tables again.
+// create creates the missing tables, and the schema unless hasSchema is set. If another process creates them at the
+// same time, the error may wrap errRaced, and the caller must check the tables again.
 func (d *database) create(ctx context.Context, conn *sql.Conn, hasSchema bool, missing []table) error {
 	schema := quote(d.schema)
 	script := ""
@@ -163,15 +165,18 @@ func (d *database) create(ctx context.Context, conn *sql.Conn, hasSchema bool, m
 	for _, t := range missing {
 		script += d.expand("CREATE TABLE @" + t.name + " " + t.definition + ";\n")
 	}
-	// If only some tables were dropped, invalidate the change log, so that all members reread the state.
+
+	// The other tables may have survived with their rows. Clear the change log and alter the tags that identify the
+	// current state, so that all members read everything again.
 	script += d.expand(`DELETE FROM @changes; UPDATE @fleets SET tag = tag || '+'; UPDATE @heads SET tag = tag || '+'`)
 
+	// A script without arguments runs as one transaction.
 	_, err := conn.ExecContext(ctx, script)
 	switch sqlState(err) {
 	case duplicateKey, duplicateObject, duplicateSchema, duplicateTable:
 		return fmt.Errorf("%w: %w", errRaced, err)
 	case noPrivilege:
-		// Not wrapped, so that explain adds no second advice.
+		// Use %v instead of %w, so that the caller does not recognize the error and add its own advice.
 		return fmt.Errorf("the tables are missing, and to create them the role needs %s: %v", grant, err)
 	}
 	return err

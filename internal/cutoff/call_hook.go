@@ -122,14 +122,15 @@ type outcome struct {
 func (c *call) await(outcomes <-chan outcome, began time.Time) error {
 	limit := c.rule.limit
 
-	// Only the rule abandonAtOnce gives up when the context is done. Other hooks may be closing data, so they get their
-	// whole limit and Grace, even after a cancellation.
+	// cancelled stays nil, and so never fires, unless the rule is abandonAtOnce. Other hooks may be closing data, so
+	// they get their whole time limit and the grace period, even after a cancellation.
 	var cancelled <-chan struct{}
 	if c.rule.overdue == abandonAtOnce {
 		cancelled = c.ctx.Done()
 	}
-	patience := max(limit, limit+Grace) // max guards against an overflow of the sum
-	late := time.NewTimer(patience - time.Since(began))
+
+	limitWithGrace := max(limit, limit+Grace) // max guards against an overflow of the sum
+	late := time.NewTimer(limitWithGrace - time.Since(began))
 	defer late.Stop()
 
 	select {

@@ -106,9 +106,10 @@ func SweepTemps(path string) error {
 
 	var errs []error
 	for _, e := range entries {
-		// Match exactly the names from createTemp, since a user's file may have the same prefix.
-		end, ours := strings.CutPrefix(e.Name(), "."+name+tempMark)
-		if !ours || strings.Trim(end, "0123456789") != "" || !e.Type().IsRegular() {
+		// A temporary file is a regular file whose name has only digits after the prefix. A user's file may have the
+		// same prefix.
+		suffix, hasPrefix := strings.CutPrefix(e.Name(), "."+name+tempMark)
+		if !hasPrefix || strings.Trim(suffix, "0123456789") != "" || !e.Type().IsRegular() {
 			continue
 		}
 		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {

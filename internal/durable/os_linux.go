@@ -59,6 +59,7 @@ func (f *osFile) Share(from syscall.Conn) error {
 	})
 }
 
+// Xattrs returns the readable extended attributes of f by name, or none if the file system does not support them.
 func (f *osFile) Xattrs() (map[string][]byte, error) {
 	var list []byte
 	err := f.control("flistxattr", func(fd int) error {
@@ -71,6 +72,7 @@ func (f *osFile) Xattrs() (map[string][]byte, error) {
 		return nil, err
 	}
 
+	// Each name in list ends with a zero byte. An empty list yields one empty name.
 	attrs := make(map[string][]byte)
 	for name := range strings.SplitSeq(strings.TrimSuffix(string(list), "\x00"), "\x00") {
 		if name == "" {

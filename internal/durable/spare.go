@@ -34,15 +34,15 @@ func WriteSpare(path, spare string, data []byte) error {
 // fillSpare overwrites spare in place with data, pads it with spaces to its present size, and syncs it. It fails if
 // spare is too small, is not a regular file, or is the same file as path.
 func fillSpare(path, spare string, data []byte) (err error) {
-	info, err := os.Lstat(spare)
+	spareInfo, err := os.Lstat(spare)
 	if err != nil {
 		return err
 	}
-	if old, err := os.Lstat(path); err == nil && os.SameFile(info, old) {
+	if pathInfo, err := os.Lstat(path); err == nil && os.SameFile(spareInfo, pathInfo) {
 		return fmt.Errorf("%s is the same file: %w", spare, fs.ErrInvalid)
 	}
-	padding := info.Size() - int64(len(data))
-	if !info.Mode().IsRegular() || padding < 0 {
+	padding := spareInfo.Size() - int64(len(data))
+	if !spareInfo.Mode().IsRegular() || padding < 0 {
 		return fmt.Errorf("%s has too little free space for %d bytes: %w", spare, len(data), fs.ErrInvalid)
 	}
 
@@ -58,7 +58,7 @@ func fillSpare(path, spare string, data []byte) (err error) {
 	}()
 
 	// The file may have been replaced since it was checked.
-	if opened, err := f.Stat(); err != nil || !os.SameFile(info, opened) {
+	if opened, err := f.Stat(); err != nil || !os.SameFile(spareInfo, opened) {
 		return errors.Join(fs.ErrInvalid, err)
 	}
 

@@ -121,7 +121,7 @@ func (s *Server) Tool(name string) string { return filepath.Join(s.bin, name) }
 // start starts PostgreSQL with the extra settings, unless it is running, and waits until it accepts connections.
 func (s *Server) start(ctx context.Context, settings ...string) error {
 	if s.exited != nil {
-		return nil
+		return nil // the server is running, because s.exited is nil while it is stopped
 	}
 
 	logName := filepath.Join(s.dir, "log")
@@ -146,6 +146,7 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 		return fmt.Errorf("localpg: start PostgreSQL: %w", err)
 	}
 
+	// Poll until the server is ready, its process exits, or ctx is done.
 	for !s.ready(cmd.Process.Pid) {
 		select {
 		case <-exited:
@@ -159,7 +160,7 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 			return fmt.Errorf("localpg: wait for PostgreSQL to start: %w", err)
 		}
 	}
-	s.exited = exited
+	s.exited = exited // marks the server as running
 	return nil
 }
 

@@ -35,7 +35,7 @@ func findOwner() (owner, error) {
 	return owner{}, errors.New("localpg: PostgreSQL does not run as root, and there is no user postgres or nobody: run as another user")
 }
 
-// makeDir creates a directory owned by o in parent, or in the temporary directory if o cannot access parent.
+// makeDir creates a directory owned by o in parent. If o may be unable to enter parent, it uses a temporary directory.
 func (o owner) makeDir(parent string) (string, error) {
 	parent, err := filepath.Abs(cmp.Or(parent, os.TempDir()))
 	if err != nil {
@@ -45,6 +45,7 @@ func (o owner) makeDir(parent string) (string, error) {
 		return os.MkdirTemp(parent, "postgres")
 	}
 
+	// o is another user. Use the first that every user may enter: parent, the temporary directory, or else /tmp.
 	if !reachable(parent) {
 		parent = os.TempDir()
 	}

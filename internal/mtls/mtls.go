@@ -10,11 +10,11 @@ import (
 	"slices"
 )
 
-// Config returns a copy of c that admits only clients with a certificate from c.ClientCAs, or from c.RootCAs if that is
-// nil. The copy also serves for dialing. The error wraps fs.ErrInvalid if the CA or the certificate is missing.
+// Config returns a copy of c that admits only clients with a certificate from c.ClientCAs or, without ClientCAs, from
+// c.RootCAs. The copy also serves for dialing. The error wraps fs.ErrInvalid if RootCAs or the certificate is missing.
 func Config(c *tls.Config) (*tls.Config, error) {
 	switch {
-	case c == nil || c.RootCAs == nil: // the system's CAs also sign for non-members
+	case c == nil || c.RootCAs == nil: // Go would fall back to the system's CAs, which also sign for non-members
 		return nil, fmt.Errorf("set RootCAs to the CA of the members: %w", fs.ErrInvalid)
 	case len(c.Certificates) == 0 && (c.GetCertificate == nil || c.GetClientCertificate == nil):
 		return nil, fmt.Errorf("set Certificates to this member's certificate, "+
@@ -36,7 +36,9 @@ func Config(c *tls.Config) (*tls.Config, error) {
 	c = enforce(c)
 	// A resumed session would hide a renewed certificate from the check of its expiry.
 	c.ClientSessionCache = nil
-	if get := c.GetConfigForClient; get != nil { // its result replaces all of c
+
+	// A configuration from GetConfigForClient replaces all of c, so it must require a certificate too.
+	if get := c.GetConfigForClient; get != nil {
 		c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			chosen, err := get(hello)
 			return enforce(chosen), err

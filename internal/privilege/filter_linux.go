@@ -42,15 +42,15 @@ func filtered() bool {
 // locked its thread.
 func rehearse(calls []uintptr) (status unix.WaitStatus, err error) {
 	// The child has no Go runtime, so no signal handler may run in it. Block all signals during the fork.
-	var all, before unix.Sigset_t
-	for i := range all.Val {
-		all.Val[i] = ^all.Val[i]
+	var allSignals, oldMask unix.Sigset_t
+	for i := range allSignals.Val {
+		allSignals.Val[i] = ^allSignals.Val[i] // sets every bit
 	}
-	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &all, &before); err != nil {
+	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &allSignals, &oldMask); err != nil {
 		return 0, os.NewSyscallError("sigprocmask", err)
 	}
 	pid, errno := forkAndCall(calls)
-	_ = unix.PthreadSigmask(unix.SIG_SETMASK, &before, nil) // it has just worked with the same arguments
+	_ = unix.PthreadSigmask(unix.SIG_SETMASK, &oldMask, nil) // cannot fail, since the same call has just succeeded
 	if errno != 0 {
 		return 0, os.NewSyscallError("clone", errno)
 	}

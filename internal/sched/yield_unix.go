@@ -29,7 +29,8 @@ func Yield() {
 		return
 	}
 
-	// The callback runs twice. The first call makes the pipe readable, and has Read wait in the poller.
+	// Read calls the callback, and waits in the poller if that returns false. The first call makes the pipe readable
+	// and returns false. The second call ends the Read.
 	written := false
 	_ = raw.Read(func(uintptr) (done bool) {
 		if written {
@@ -37,6 +38,6 @@ func Yield() {
 		}
 		written = true
 		_, err := w.Write([]byte{0})
-		return err != nil
+		return err != nil // after a failed write, there is nothing to wait for
 	})
 }

@@ -61,11 +61,12 @@ func (c *Clock) Correct(stamp time.Time) time.Time {
 	defer c.mu.Unlock()
 	origin := c.originOf(stamp, now) // the same moment as stamp, on the monotonic clock
 
+	// The wall clock gives the apparent age, and the monotonic clock the real one. They differ by the jumps.
 	apparentAge := c.wall(now).Sub(stamp)
 	realAge := now.Sub(origin)
 	corrected := stamp.Add((apparentAge - realAge).Truncate(time.Second))
 
-	// The caller may store the result in place of stamp and pass it in again, so it gets the same origin.
+	// The caller may later pass the corrected stamp to Correct. Record that it stands for the same moment as stamp.
 	if _, known := c.origins[corrected]; !known {
 		c.origins[corrected] = origin
 	}

@@ -44,9 +44,10 @@ func scriptOf(pid int) (Restarter, bool) {
 	return Restarter{Name: name, MayRestart: whileRunning(self.parent)}, true
 }
 
-// supervisorOf returns the nearest supervisor of process pid.
+// supervisorOf returns what would restart process pid: its nearest supervisor, systemd, or a container runtime. It
+// returns false if there is none.
 func supervisorOf(ctx context.Context, pid int) (Restarter, bool) {
-	name, supervisorPID, _ := Of(pid) // the parent, if Of finds no supervisor
+	name, supervisorPID, _ := Of(pid) // without a supervisor, these describe the parent
 	switch {
 	case name == Supervisord:
 		return Restarter{Name: name, MayRestart: newRetries(supervisorPID).continues}, true
@@ -60,9 +61,9 @@ func supervisorOf(ctx context.Context, pid int) (Restarter, bool) {
 		return unit, true
 	}
 
-	// Look for signs that pid runs in a container. Its restart policy cannot be read, so assume that it restarts. An
-	// init with PID 1 is no such sign: it belongs to the container of this process, and restarts nothing.
-	parentHidden := supervisorPID == 0
+	// Look for signs that pid runs in a container. Its restart policy cannot be read, so assume that it restarts.
+	parentHidden := supervisorPID == 0 // a parent outside the PID namespace has the PID 0
+	// An init with PID 1 is no such sign: it belongs to the container of this process, and restarts nothing.
 	underOtherInit := IsInit(name) && supervisorPID != 1
 	if parentHidden || underOtherInit || inOtherNamespace(pid) {
 		return Restarter{Name: "a container runtime", MayRestart: always}, true
@@ -70,8 +71,8 @@ func supervisorOf(ctx context.Context, pid int) (Restarter, bool) {
 	return Restarter{}, false
 }
 
-// systemdOf returns systemd as the restarter of process pid, unless that process is merely in the control group of an
-// unrelated unit, such as that of sshd or cron.
+// systemdOf returns systemd as the restarter of process pid. It returns false if that process is in no service, or is
+// merely in the control group of an unrelated one, such as sshd or cron.
 func systemdOf(ctx context.Context, pid int) (Restarter, bool) {
 	cgroup, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
 	unit := UnitOf(string(cgroup))
@@ -80,21 +81,23 @@ func systemdOf(ctx context.Context, pid int) (Restarter, bool) {
 	}
 	name := "systemd (" + unit.Name + ")"
 
-	// The unit's main process may be pid, or a script or init process that wraps it. Leave out the ancestors of this
-	// process, which restart nothing before this process exits.
-	candidates := slices.DeleteFunc(wrappersOf(pid), waitsForThisProcess)
-	hasSystemdParent := func(candidate int) bool { return lookUp(lookUp(candidate).parent).name == "systemd" }
-	childOfSystemd := slices.ContainsFunc(candidates, hasSystemdParent)
+	// The unit's main process may be pid, or a script or init process that wraps it. Leave out any that waits for the
+	// calling process, because it restarts nothing until the calling process exits.
+	pidAndWrappers := slices.DeleteFunc(wrappersOf(pid), waitsForThisProcess)
+	hasSystemdParent := func(process int) bool { return lookUp(lookUp(process).parent).name == "systemd" }
+	childOfSystemd := slices.ContainsFunc(pidAndWrappers, hasSystemdParent)
 
 	props, err := unit.Properties(ctx, "LoadState,MainPID")
 	if err != nil || props["LoadState"] != "loaded" {
-		// The unit cannot be inspected, for example because it is another user's. Judge by the parent alone.
+		// The unit cannot be inspected, for example because it is another user's. Assume that it runs pid if systemd
+		// is the parent of pid or of a wrapper.
 		return Restarter{Name: name, MayRestart: always}, childOfSystemd
 	}
 
-	// The unit runs pid if a candidate is its main process or, if it has no main process, a child of systemd.
+	// The unit runs pid if its main process is pid or a wrapper. If it has no main process, it is enough that systemd
+	// is the parent of one of them.
 	mainPID, _ := strconv.Atoi(props["MainPID"])
-	runsPID := slices.Contains(candidates, mainPID) || (mainPID == 0 && childOfSystemd)
+	runsPID := slices.Contains(pidAndWrappers, mainPID) || (mainPID == 0 && childOfSystemd)
 	if !runsPID {
 		return Restarter{}, false
 	}

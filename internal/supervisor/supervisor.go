@@ -75,7 +75,7 @@ type table func(pid int) process
 // when pid exits. label is the value of launchd's XPC_SERVICE_NAME.
 func (t table) of(pid int, label string) (name string, waiter int, stopsContainer bool) {
 	if pid == 1 {
-		return "", 0, true
+		return "", 0, true // nothing visible waits for process 1, and its container stops with it
 	}
 	parent := t(pid).parent
 	parentName := t(parent).name
@@ -90,9 +90,9 @@ func (t table) of(pid int, label string) (name string, waiter int, stopsContaine
 
 	name, waiter, stopsContainer = t.nearestSupervisor(pid, label)
 	if name == "" {
-		return parentName, parent, stopsContainer
+		return parentName, parent, stopsContainer // there is no supervisor, so report the parent
 	}
-	return name, waiter, false
+	return name, waiter, false // the supervisor outlives pid, so no container stops
 }
 
 // nearestSupervisor walks up from process pid past its wrappers, which are scripts and init processes, and returns the

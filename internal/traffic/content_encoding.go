@@ -138,16 +138,16 @@ func endsEarly(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// decodeGzip decodes the members of a gzip body. It ignores other bytes after a member, because clients have all of
-// the content by then.
+// decodeGzip returns an error if a gzip body does not decode. The body may consist of several gzip streams (members).
+// Other bytes after a member are ignored, because clients have all of the content by then.
 func decodeGzip(body []byte) error {
 	const magic = "\x1f\x8b"
-	rest := bytes.NewReader(body)
-	output := &io.LimitedReader{N: maxDecodedBytes}
+	input := bytes.NewReader(body)
+	output := &io.LimitedReader{N: maxDecodedBytes} // one limit for all members
 
 	var member gzip.Reader
 	for {
-		if err := member.Reset(rest); err != nil {
+		if err := member.Reset(input); err != nil {
 			return err
 		}
 		member.Multistream(false)
@@ -156,7 +156,8 @@ func decodeGzip(body []byte) error {
 			return err
 		}
 
-		unread := body[len(body)-rest.Len():]
+		// Stop at the limit, or if no further member follows.
+		unread := body[len(body)-input.Len():]
 		decodedEnough := output.N == 0
 		if decodedEnough || !bytes.HasPrefix(unread, []byte(magic)) {
 			return nil

@@ -64,10 +64,10 @@ func (c *call) beginInspection() *inspection {
 		return nil
 	}
 
-	// Each route claims at most one response per second for inspection. A response begins again after an empty
-	// ReadFrom, and then keeps its earlier claim.
+	// Each route claims at most one response per second for inspection. This response may have been claimed already,
+	// because it begins a second time after an empty ReadFrom.
 	claimed := c.inspection != nil
-	limit := baselineBytes
+	contentLimit := baselineBytes // how much JSON or gzip data to capture
 	for table, r := range c.routes {
 		if r == nil {
 			continue
@@ -75,8 +75,8 @@ func (c *call) beginInspection() *inspection {
 		if r.claimInspection() {
 			claimed = true
 		}
-		if table > 0 { // the route belongs to a view, which compares it with a baseline
-			limit = comparedBytes
+		if table > 0 { // the route belongs to a view, whose comparison with a baseline needs more of the body
+			contentLimit = comparedBytes
 		}
 	}
 	if !claimed {
@@ -88,12 +88,12 @@ func (c *call) beginInspection() *inspection {
 		encoding:  withoutParameters(firstValue(c.header, "Content-Encoding")),
 	}
 
-	// Decide how much of the body to capture. For other types, the limit stays 0.
+	// Decide how much of the body to capture: the start of an RPC's frames, JSON or gzip data, and otherwise nothing.
 	switch {
 	case isFramed(i.mediaType) && i.encoding == "":
 		i.limit = frameBytes
 	case i.mayBeJSON(), i.encoding == "gzip":
-		i.limit = limit
+		i.limit = contentLimit
 	}
 	return i
 }
@@ -163,31 +163,32 @@ func gunzip(compressed []byte, limit int) (data []byte, ok bool) {
 	return data, err == nil || len(data) > 0
 }
 
-// reduce returns the Outline of the response, or nil if it was cut too early to tell whether it has a body.
+// reduce summarizes the captured start of the response as an Outline. It returns nil if too little was captured to tell
+// whether the response has a body.
 func (i *inspection) reduce() *Outline {
 	body, readable := i.decoded()
 	if i.hidesBody(body) {
 		return nil
 	}
 
-	// i.hasBody only says that bytes were written. Where the content is known, let that decide: an RPC message or a
-	// gzip stream may be empty.
+	// Written bytes count as content by default. But an RPC message or a gzip stream may be empty, so the decoded body
+	// decides where it is available.
 	o := new(Outline)
-	hasBody := i.hasBody
+	hasContent := i.hasBody
 	var keys []Trait
 	switch {
-	case !readable:
+	case !readable: // the content coding could not be decoded
 		o.HidesKeys = true
 		o.HidesValues = true
-	case isFramed(i.mediaType):
-		hasBody = beginsWithMessage(body)
+	case isFramed(i.mediaType): // an RPC
+		hasContent = beginsWithMessage(body)
 	case i.mayBeJSON():
 		keys = i.describeJSON(o, body)
-		hasBody = len(body) > 0
+		hasContent = len(body) > 0
 	case i.encoding == "gzip":
-		hasBody = len(body) > 0
+		hasContent = len(body) > 0
 	}
-	if !hasBody {
+	if !hasContent {
 		return o
 	}
 
@@ -196,7 +197,8 @@ func (i *inspection) reduce() *Outline {
 	if mediaType == "" {
 		mediaType = withoutParameters(http.DetectContentType(body))
 		o.Untyped = mediaType == "text/plain" || mediaType == "application/octet-stream"
-		// More of the body might have shown its type.
+
+		// The type remains open if none was found, and more of the body might have shown it.
 		sniffedTooLittle := i.unfinished && len(body) < sniffBytes
 		o.HidesType = o.Untyped && sniffedTooLittle && len(keys) == 0
 	}

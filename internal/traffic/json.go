@@ -34,10 +34,11 @@ type scanner struct {
 	keyNext bool
 }
 
-// scanJSON finds the traits of the keys in a JSON text, which may be cut off. It stops at a byte that JSON cannot
-// have. An array's elements share their keys. json.Decoder is too slow for this, because it decodes every value.
+// scanJSON reports which keys a JSON text has, and what is known about their values (their traits). The elements of an
+// array share their keys. The text may be cut off, and the scan stops at a byte that is invalid in JSON. json.Decoder
+// is too slow for this, because it decodes every value.
 func scanJSON(text []byte) jsonScan {
-	s := scanner{open: []container{{}}}
+	s := scanner{open: []container{{}}} // open is the stack of objects and arrays, with a placeholder for the top level
 	text = bytes.TrimPrefix(text, []byte("\uFEFF"))
 
 	for len(text) > 0 {
@@ -54,13 +55,14 @@ func scanJSON(text []byte) jsonScan {
 		case '}', ']':
 			s.leave()
 		case ',':
-			// The next element of an array belongs to the array's own key. In an object, a new key follows.
+			// s.key is the key whose value is being read. After a comma, it reverts to the key of the innermost
+			// container. If that container is an object, the next string is a new key.
 			s.key = s.inner().key
 			s.keyNext = s.inner().object
 		case '"':
 			text = s.readString(text)
 		default:
-			// Only the bytes of a number, true or false are left.
+			// Any other byte must belong to a number, true or false.
 			if strings.IndexByte("0123456789+-.Etruefals", c) < 0 {
 				return s.jsonScan
 			}

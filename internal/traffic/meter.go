@@ -58,13 +58,15 @@ func (m *Meter) Take() Sample {
 	m.reader.Lock()
 	defer m.reader.Unlock()
 
-	// m.active wakes the caller of Take. Clear it first, so that a request during the rest of this call sets it again.
+	// m.active signals that there is something to take. Clear it before reading the counters, so that a request that
+	// is counted meanwhile signals it again.
 	select {
 	case <-m.active:
 	default:
 	}
 
-	ownTable := m.tables[0].Load() // the other tables belong to the views
+	// Table 0 has the Meter's own routes. Table 1+v has those of view v, or is nil if that view is not watched.
+	ownTable := m.tables[0].Load()
 	s := Sample{
 		Routes:      ownTable.take(),
 		Full:        len(ownTable.routes) >= MaxRoutes,
@@ -78,9 +80,9 @@ func (m *Meter) Take() Sample {
 			s.views[v] = t.take()
 		}
 	}
-	s.Reached = m.unjudged.take().Begun > 0 || len(s.Routes) > 0
+	s.Reached = m.unjudged.take().Begun > 0 || len(s.Routes) > 0 // unjudged requests, such as health checks, count too
 
-	// After an abort, a route holds back the count of its streams. The caller must come back for that count.
+	// A route withholds the count of its streams after one was aborted. Signal the caller to take that count later.
 	if ownTable.withholds() {
 		wait.Signal(m.active)
 	}
@@ -129,28 +131,31 @@ func (m *Meter) Track(names []string) {
 	})
 }
 
-// Merge combines routes: into maps the name of an existing route to the route that replaces it, or to Other to remove
-// it. Open streams move to the new route. Other requests in flight, and the counts since the last Take, are dropped.
-func (m *Meter) Merge(into map[string]string) {
-	if m.off() || len(into) == 0 {
+// Merge combines routes. replacements maps the name of an existing route to the name of the route that replaces it, or
+// to Other to remove it. Open streams move to the new route. Other requests in flight, and the counts since the last
+// Take, are dropped.
+func (m *Meter) Merge(replacements map[string]string) {
+	if m.off() || len(replacements) == 0 {
 		return
 	}
 	m.reader.Lock()
 	defer m.reader.Unlock()
 
+	// Edit table 0, which has the Meter's own routes.
 	before := m.tables[0].Load()
 	m.edit(func(routes map[string]*route) {
-		for from := range into {
+		for from := range replacements {
 			delete(routes, from)
 		}
-		for _, to := range into {
+		for _, to := range replacements {
 			addRoute(routes, to)
 		}
 	})
 
-	// Move the open streams, which are counted in cohorts, one for each second in which streams began.
+	// Move the open streams of each replaced route. They are counted in cohorts, one for each second in which streams
+	// began. There is no target if the route was only removed, or if the table is full.
 	after := m.tables[0].Load()
-	for from, to := range into {
+	for from, to := range replacements {
 		source := before.routes[from]
 		target := after.routes[to]
 		if source != nil && target != nil {
@@ -170,7 +175,7 @@ func (m *Meter) Watch(v View, watched Routes) {
 	m.reader.Lock()
 	defer m.reader.Unlock()
 	if len(watched.Names) == 0 {
-		m.tables[1+v].Store(nil)
+		m.tables[1+v].Store(nil) // the tables of the views follow the Meter's own
 		return
 	}
 
@@ -179,15 +184,16 @@ func (m *Meter) Watch(v View, watched Routes) {
 		addRoute(routes, name)
 	}
 
-	// Configure each route. Prefixes means names of an older library version, which also counted only by status.
-	old := m.tables[1+v].Load()
-	sameNaming := old != nil && old.prefixes == watched.Prefixes
+	// Configure each route. watched.Prefixes is set if the other process has an older library version, which names
+	// routes by path prefix and judges requests only by their status.
+	oldTable := m.tables[1+v].Load()
+	sameNaming := oldTable != nil && oldTable.prefixes == watched.Prefixes
 	for name, route := range routes {
 		route.byStatus = watched.Prefixes
 		route.mayExpire = slices.Contains(watched.MayExpire, name)
-		if sameNaming && old.routes[name] != nil {
-			// The view already has this route. Keep that one instead, with its open streams and the two settings above.
-			routes[name] = old.routes[name]
+		if sameNaming && oldTable.routes[name] != nil {
+			// The view already has this route. Keep the existing one, with its open streams and its settings.
+			routes[name] = oldTable.routes[name]
 		}
 		routes[name].ignoreDelivery.Store(watched.IgnoreDelivery)
 	}
@@ -263,19 +269,20 @@ func (m *Meter) Request(name string) (done func(error)) {
 		return func(error) {}
 	}
 	if strings.HasPrefix(name, grpcHealth) {
-		m.Reach()
+		m.Reach() // a health check proves only that clients can connect
 		return func(error) {}
 	}
 
 	begun := m.begin("", cleanName(name))
 	m.jobs.Add(1)
 
-	// A flag for "done was called" would cost a second allocation, so a pooled counter, the ticket, takes its place.
-	// The first call of done increments it. Later calls find another number, even if the ticket is in use again.
+	// Only the first call of done may count. A flag for that would cost a second allocation, so borrow a counter from
+	// a pool. The first call increments it, so later calls find another number, even if the counter has been reused.
 	ticket := m.tickets.Get().(*atomic.Uint64)
 	number := ticket.Load()
 	return func(err error) {
 		if !ticket.CompareAndSwap(number, number+1) {
+			// done has been called before.
 			return
 		}
 		m.tickets.Put(ticket)
@@ -288,6 +295,8 @@ func (m *Meter) Request(name string) (done func(error)) {
 			res = rejected
 		}
 		request := begun // changing begun itself would move it to the heap
+
+		// There is no HTTP status and no router, so res is also the result by status, and the pattern is empty.
 		request.end(res, res, "", request.age())
 	}
 }

@@ -72,36 +72,38 @@ func cutSegment(path string) (segment, rest string) {
 	return segment, rest
 }
 
-// endpointOf returns the path of a router's pattern if the pattern identifies one endpoint and matches path. Otherwise
-// it returns "". A catch-all pattern is not an endpoint. Nor is one that may lead to another router, because it ends
-// with a slash or an asterisk, or matches the rest of the path for every method.
+// endpointOf returns the path part of a router's pattern, such as "GET /users/{id}", if the pattern matches path and
+// identifies one endpoint. It returns "" otherwise: for a catch-all pattern, and for one that may lead to another
+// router, as a trailing slash or an asterisk does.
 func endpointOf(pattern, path string) string {
 	start := strings.IndexByte(pattern, '/')
 	if start < 0 || strings.HasSuffix(pattern, "/") {
 		return ""
 	}
-	// In the name of the route, each ":id" grows by one byte to "{id}".
+	// The route's name must fit, even with the longest method, and after each ":id" has grown by one byte to "{id}".
 	nameLength := len("OPTIONS ") + len(pattern[start:]) + strings.Count(pattern, "/:")
 	if nameLength > maxName {
 		return ""
 	}
 
-	// Compare the pattern with path, segment by segment.
+	// Cut one segment at a time from the pattern and from path, until both are used up.
 	endpoint := strings.TrimSuffix(pattern[start:], "{$}")
-	for rest := endpoint; rest != "" || path != ""; {
-		isFirst := rest == endpoint
-		var want, got string
-		want, rest = cutSegment(rest)
-		got, path = cutSegment(path)
+	for patternLeft := endpoint; patternLeft != "" || path != ""; {
+		isFirst := patternLeft == endpoint
+		var patternSegment, pathSegment string
+		patternSegment, patternLeft = cutSegment(patternLeft)
+		pathSegment, path = cutSegment(path)
 
-		if matchesRest(want) {
+		// A wildcard for the rest of the path is a catch-all if it is the first segment. In a pattern without a
+		// method, it may lead to another router.
+		if matchesRest(patternSegment) {
 			hasMethod := strings.Contains(pattern[:start], " ")
 			if isFirst || !hasMethod {
-				return "" // a catch-all, or the way to another router
+				return ""
 			}
 			return endpoint
 		}
-		if strings.HasPrefix(want, "*") || !segmentMatches(want, got) {
+		if strings.HasPrefix(patternSegment, "*") || !segmentMatches(patternSegment, pathSegment) {
 			return ""
 		}
 	}
@@ -130,9 +132,9 @@ func appendEndpoint(name []byte, endpoint string) []byte {
 }
 
 // appendShape appends a generalized form of path to name, in printable ASCII: IDs become ":id", and an overlong tail
-// becomes "...". Similar requests are thus counted under one route name. known is the tree of the existing routes with
-// the request's HTTP method, and may be nil. rpc means that path is that of an RPC.
-func appendShape(name []byte, known *node, path string, rpc bool) []byte {
+// becomes "...". Similar requests are thus counted under one route name. routeTree holds the existing routes with the
+// request's HTTP method, and may be nil. rpc means that path is that of an RPC.
+func appendShape(name []byte, routeTree *node, path string, rpc bool) []byte {
 	if path == "" || path == "/" {
 		return append(name, '/')
 	}
@@ -144,17 +146,18 @@ func appendShape(name []byte, known *node, path string, rpc bool) []byte {
 		switch {
 		case rpc && strings.Count(path, "/") < 2 && isIdentifier(segment):
 			// The last two segments of an RPC are the service and the method, which stay as they are.
-		case known.child(segment) == nil && known.child(Variable) != nil:
+		case routeTree.child(segment) == nil && routeTree.child(Variable) != nil:
 			segment = Variable // an existing route has a variable here, and none has this exact segment
 		case isID(segment, isLast) && !isLongName(segment):
 			segment = idSegment
 		}
 
+		// Cut off the tail if there are too many segments, or if name would lack the space for such an ending.
 		if i == maxSegments || len(name)+len(segment) > maxName-len("/:id/...") {
 			return append(name, "/"+restSegment...)
 		}
 		name = append(append(name, '/'), segment...)
-		known = known.child(segment) // nil once no existing route continues this way
+		routeTree = routeTree.child(segment) // nil once no existing route continues this way
 	}
 	return name
 }
@@ -181,22 +184,22 @@ func mayBeHashedFile(segment string) bool {
 // digits.
 func isWord(segment string) bool {
 	var letters, digits int
-	word := 0 // letters and digits since the last separator
+	runLength := 0 // letters and digits since the last separator
 	for i := range len(segment) {
 		c := rune(segment[i])
 		switch {
 		case isLetter(c):
 			letters++
-			word++
+			runLength++
 		case isDigit(c):
 			digits++
-			word++
+			runLength++
 		case c == '-', c == '_', c == '.', c == ':':
-			word = 0
+			runLength = 0
 		default:
 			return false
 		}
-		if i >= maxSegment || word > maxWord || digits > maxDigits {
+		if i >= maxSegment || runLength > maxWord || digits > maxDigits {
 			return false
 		}
 	}

@@ -62,14 +62,14 @@ func (p *pending) withdraw() {
 // necessary. This is how the Meter discovers the application's endpoints. pattern is the router's pattern, or "".
 // framed means that the response has the media type of an RPC.
 func (p *pending) learn(r result, pattern string, framed bool) {
-	from := p.routes[0]
-	if known := from.pattern.Load(); known != nil && *known == pattern {
+	currentRoute := p.routes[0] // table 0 is the Meter's own
+	if routePattern := currentRoute.pattern.Load(); routePattern != nil && *routePattern == pattern {
 		return // the request is already on the route of its pattern
 	}
 
 	ownTable := p.meter.tables[0].Load()
-	unrouted := from == ownTable.other // no route has matched the request
-	endpoint := ""
+	unrouted := currentRoute == ownTable.other // no route has matched the request
+	endpoint := ""                             // the path in the pattern, if the pattern identifies one endpoint
 	if pattern != "" {
 		endpoint = endpointOf(pattern, p.path)
 	}
@@ -81,7 +81,8 @@ func (p *pending) learn(r result, pattern string, framed bool) {
 		}
 	}
 
-	// An unrouted request goes to move even if it has failed. In that case, move only remembers its name.
+	// Move a successful request if its endpoint or RPC method gives it a better name. Pass every unrouted request to
+	// move, which remembers the name of a failed one without creating a route.
 	hasBetterName := endpoint != "" || rpc
 	refines := hasBetterName && r.succeeded()
 	if unrouted || refines {
@@ -105,8 +106,8 @@ func (p *pending) isRPC(framed, unrouted, hasEndpoint bool) bool {
 	return p.method == http.MethodPost && routeMayBeShared && IsRPC(p.path)
 }
 
-// move counts a successful request under another route of t, the Meter's own table. That route is named after endpoint,
-// the path in the router's pattern, or else after the request's path.
+// move counts a request under another route of t, the Meter's own table, if the request has succeeded. That route is
+// named after endpoint, the path in the router's pattern, or else after the request's path.
 func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	m := p.meter
 	var buf [maxName]byte
@@ -130,13 +131,15 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 		if m.tables[0].Load().find(p.method, p.path) != to {
 			return
 		}
-		// Store the pattern, so that learn can skip later requests that have it.
+
+		// Store the pattern, so that later requests with the same pattern need no move.
 		if to.pattern.Load() == nil {
 			known := pattern // a copy, so that only this branch allocates
 			to.pattern.Store(&known)
 		}
 	}
 
+	// The request was counted as begun on its former route, so transfer that count.
 	p.routes[0].begun.Add(-1)
 	to.begun.Add(1)
 	p.routes[0] = to

@@ -49,15 +49,16 @@ func (b *body) Read(p []byte) (int, error) {
 		b.observer.Moved(n, 0)
 	}
 
-	// Near its limit, a MaxBytesReader shortens the buffer to one byte more than it allows. So remember the caller of a
-	// read that fills a shortened buffer, for enforceLimit to identify. Any other read resets the caller to 0.
+	// Near its limit, a MaxBytesReader passes a shortened buffer, with space for one byte more than it allows. If this
+	// read has filled such a buffer, store the caller's address in b.filledFor, and otherwise store 0. enforceLimit
+	// later checks whether that caller is a MaxBytesReader.
 	var caller [1]uintptr
 	filledShortened := n > 0 && n == len(p) && n < cap(p)
 	if filledShortened {
 		runtime.Callers(2, caller[:])
-		b.ended.Store(err != nil)
+		b.ended.Store(err != nil) // whether this read has also reached the end of the body
 	}
-	if caller[0] != b.filledFor.Load() { // cheaper than the store
+	if caller[0] != b.filledFor.Load() { // a load is cheaper than a needless store
 		b.filledFor.Store(caller[0])
 	}
 
@@ -67,8 +68,10 @@ func (b *body) Read(p []byte) (int, error) {
 		b.brokenOff.Store(true)
 	}
 
+	// net/http adds a trailer that the client has not announced only to the original request. Pass it on to the
+	// handler's copy.
 	if err == io.EOF && b.request.Trailer == nil && b.original.Trailer != nil {
-		b.request.Trailer = b.original.Trailer // a trailer that the client had not announced
+		b.request.Trailer = b.original.Trailer
 	}
 	return n, err
 }

@@ -42,19 +42,22 @@ func (c *call) respond(status int) {
 	}
 
 	c.status = int16(status)
-	c.leftBefore = c.ctx.Err() != nil
-	c.declared = -1
+	c.leftBefore = c.ctx.Err() != nil // the client has disconnected before the response began
+
+	c.declared = -1 // stands for no valid Content-Length
 	if length := c.header["Content-Length"]; len(length) > 0 {
 		if n, err := strconv.ParseInt(length[0], 10, 64); err == nil {
 			c.declared = n
 		}
 	}
 
+	// Prepare the checks of the response body. Each is nil if it is not needed.
 	c.inspection = c.beginInspection()
 	c.coding = c.beginCodingCheck()
-	c.body.enforceLimit(c.real, status)
+
+	c.body.enforceLimit(c.real, status) // has net/http close the connection if the request body was too large
 	if c.watch != nil {
-		c.watch.Observe(status, c.header, false)
+		c.watch.Observe(status, c.header, false) // false: this is not a flush
 	}
 }
 
@@ -155,7 +158,8 @@ func (c *call) result(age time.Duration) result {
 		return byStatus
 	}
 
-	// An RPC has reached its deadline before any message. Either a write has noticed that, or the client has given up.
+	// An RPC fails if it reaches its deadline before any message. Its first write may have noticed that, and set
+	// c.expired. Otherwise it shows only when the client gives up. An open stream gets the separate result expired.
 	if c.expired {
 		return expired
 	}
@@ -225,6 +229,7 @@ func (c *call) resultOfDelivered(byStatus result) result {
 		return failed // the handler has panicked
 	}
 
+	// A body must have the length that Content-Length has declared. c.declared is -1 without that header.
 	hasBody := c.method != http.MethodHead && c.status != http.StatusNotModified
 	wrongLength := c.declared >= 0 && c.written != c.declared
 	if wrongLength && hasBody && c.status != http.StatusNoContent {
@@ -241,6 +246,7 @@ func (c *call) resultOfDelivered(byStatus result) result {
 		}
 	}
 
+	// The request has succeeded. For a 2xx response that may have a body, also report whether it had one.
 	switch {
 	case !hasBody || c.status >= 300:
 		return good

@@ -205,10 +205,10 @@ func (r *route) take() Counts {
 	return n
 }
 
-// takeStreams adds the route's streaming responses of the last second to n. A stream succeeds when it begins, but a
-// release that aborts each one soon after would then succeed in every second. After an abort, new streams are therefore
-// withheld until some response on the route is complete or has lasted.
-func (r *route) takeStreams(n *Counts) {
+// takeStreams adds the route's streaming responses of the last second to counts. A stream counts as a success when it
+// begins, but a release that aborts each one soon after would then succeed in every second. After an abort, new streams
+// are therefore withheld from counts until the route proves to work, or the abort is forgotten.
+func (r *route) takeStreams(counts *Counts) {
 	aborted := r.aborted.Swap(0)
 	finished := r.finished.Swap(0)
 	begun, logLatency := r.streams.take()
@@ -219,19 +219,21 @@ func (r *route) takeStreams(n *Counts) {
 		r.distrust = limits.LastingSeconds
 	}
 
-	// Add the new streams to the withheld ones, and take out the aborted ones with their share of the latency.
+	// Add the new streams to the withheld ones, and subtract the aborted ones. r.withheldLog is the sum of the
+	// logarithms of their latencies, which shrinks in proportion.
 	if total := r.withheld + begun; total > 0 {
 		r.withheld = max(0, total-aborted)
 		r.withheldLog = (r.withheldLog + logLatency) * float64(r.withheld) / float64(total)
 	}
 
-	// Count the withheld streams as successes, unless an abort is recent and no response has shown that the route works.
+	// Count the withheld streams as successes if no abort is recent, or if the route has proved to work: a stream has
+	// lasted, or a response has completed.
 	open, lasting := r.ageCohorts()
-	completed := finished+n.Good > 0
+	completed := finished+counts.Good > 0
 	if r.distrust == 0 || lasting || completed {
-		n.Good += r.withheld
-		n.LogLatency += r.withheldLog
-		n.Open = open
+		counts.Good += r.withheld
+		counts.LogLatency += r.withheldLog
+		counts.Open = open
 		r.withheld = 0
 		r.withheldLog = 0
 	}
@@ -241,7 +243,7 @@ func (r *route) takeStreams(n *Counts) {
 // streams began. It returns how many streams are open and working, and whether one of those is older than
 // limits.LastingSeconds.
 func (r *route) ageCohorts() (open int64, lasting bool) {
-	// Complete the cohort of the last second, so that later streams join a new one.
+	// New streams join r.newest. If that has open streams, move it to the list and start an empty cohort.
 	if r.newest.Load().open.Load() > 0 {
 		r.cohorts = append(r.cohorts, r.newest.Swap(new(cohort)))
 	}
@@ -252,7 +254,8 @@ func (r *route) ageCohorts() (open int64, lasting bool) {
 		c.age++
 
 		// A stalled stream, which sends nothing of what it has written, is not working. Its client may never leave, so
-		// the stall causes the same distrust as an abort.
+		// treat the stall like an abort: the route withholds new streams for r.distrust seconds. An exception is a
+		// route of an older library version, which excuses undelivered responses.
 		working := stillOpen
 		stalled := c.takeStalled()
 		if stalled > 0 && !r.excuses(undelivered) {

@@ -93,7 +93,8 @@ func (n *node) word(segment string) *node {
 	return nil
 }
 
-// match returns the most specific route for path, or nil.
+// match returns the most specific route for path in the tree below n, or nil. Each node may have a route for the path
+// that ends there (exact), and a wildcard route for everything from there on (rest).
 func (n *node) match(path string) (r *route) {
 	if n == nil {
 		return nil
@@ -102,18 +103,18 @@ func (n *node) match(path string) (r *route) {
 		return cmp.Or(n.exact, n.rest)
 	}
 
-	// Try the children from the most specific to the least.
-	segment, rest := cutSegment(path)
+	// Try the children from the most specific to the least: a fixed word, an ID, and a variable.
+	segment, deeper := cutSegment(path)
 	if len(n.words) > 0 {
-		r = n.word(segment).match(rest)
+		r = n.word(segment).match(deeper)
 	}
-	if r == nil && n.id != nil && isID(segment, rest == "") {
-		r = n.id.match(rest)
+	if r == nil && n.id != nil && isID(segment, deeper == "") {
+		r = n.id.match(deeper)
 	}
 	if r == nil && n.variable != nil {
-		r = n.variable.match(rest)
+		r = n.variable.match(deeper)
 	}
-	return cmp.Or(r, n.rest)
+	return cmp.Or(r, n.rest) // if no child matches, fall back to this node's wildcard route
 }
 
 // find returns the counters for a request's route, or the catch-all counters if no route matches. For work other than

@@ -43,7 +43,8 @@ func Counter(v string) (counter uint64, ok bool) {
 		return 0, false
 	}
 
-	// A build after a tag, or with local changes, has no place in the order. Build metadata is ignored.
+	// A build with commits after its tag, or with local changes, has no place in the order. parsed.rest holds the
+	// suffixes that show this, and any build metadata ("+..."), which is ignored.
 	parsed, _ := parse(v)
 	onlyBuildMetadata := parsed.rest == "" || parsed.rest[0] == '+'
 	if parsed.commits > 0 || !onlyBuildMetadata {
@@ -55,12 +56,13 @@ func Counter(v string) (counter uint64, ok bool) {
 		return counter + 9999, true
 	}
 
-	// A pre-release is a stage (alpha, beta or rc) and an optional number. Each stage has 3001 values: one without a
-	// number, and one for each number from 0 to 2999.
+	// A pre-release is a stage and an optional number. stageRank is 1 to 3 for alpha, beta and rc, and otherwise 0.
 	words := tokens(parsed.pre)
 	if len(words) == 0 || len(words) > 2 || stageRank(words[0]) == 0 {
 		return 0, false
 	}
+
+	// Each stage has 3001 values: the first for no number, and then one for each number from 0 to 2999.
 	counter += uint64(stageRank(words[0])-1) * 3001
 	if len(words) == 1 {
 		return counter, true

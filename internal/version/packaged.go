@@ -25,8 +25,8 @@ var (
 	hexDigits   = lazy.Regexp(`[0-9a-f]{7,}`)
 )
 
-// comparePackaged orders two versions of packages by their epochs, their leading numbers and "~", if dpkg and rpm agree.
-// order is negative if a is older, and means nothing unless ok.
+// comparePackaged orders two versions of Debian or RPM packages. order is negative if a is older. ok is false if the
+// order is uncertain, for example because dpkg and rpm disagree.
 func comparePackaged(a, b string) (order int, ok bool) {
 	x, xok := parsePackaged(a)
 	y, yok := parsePackaged(b)
@@ -36,6 +36,8 @@ func comparePackaged(a, b string) (order int, ok bool) {
 	if x.epoch != y.epoch {
 		return cmp.Compare(x.epoch, y.epoch), true
 	}
+
+	// A commit ID has no order, and a date cannot be compared with an ordinary number.
 	if x.isCommitID() || y.isCommitID() || x.leading.isDate() != y.leading.isDate() {
 		return 0, false
 	}
@@ -45,11 +47,13 @@ func comparePackaged(a, b string) (order int, ok bool) {
 		return 0, false
 	}
 
-	// dpkg and rpm order any two texts, even unrelated ones. Accept their order only if it matches the leading numbers
-	// or, if those are equal, puts a pre-release first. Otherwise the suffixes must be comparable.
+	// dpkg and rpm agree, but they order any two texts, even unrelated ones. So confirm their order by the leading
+	// numbers, if those differ.
 	if byNumbers := compareNumbers(x.leading.numbers, y.leading.numbers); byNumbers != 0 {
 		return order, order == byNumbers
 	}
+
+	// The numbers are equal. If only one version is a pre-release, the order must put that one first.
 	switch {
 	case x.isPrerelease() && !y.isPrerelease():
 		return order, order < 0

@@ -39,8 +39,8 @@ func tokens(pre string) (all []string) {
 	return slices.DeleteFunc(all, func(token string) bool { return token == "" })
 }
 
-// comparePre orders two versions that have the same numbers by their different suffixes a and b. order is negative if
-// the version with a is older, and means nothing unless ok.
+// comparePre orders two versions that have the same numbers by their suffixes a and b, which must differ. order is
+// negative if the version with a is older. ok is false if the suffixes do not determine an order.
 func comparePre(a, b string) (order int, ok bool) {
 	// A version with a suffix is older than one without, but only if that suffix clearly marks a pre-release.
 	switch {
@@ -60,8 +60,8 @@ func comparePre(a, b string) (order int, ok bool) {
 		}
 	}
 
-	// The longer suffix is newer if it adds only numbers, as rc.1 does to rc.
-	extra := slices.Concat(x[common:], y[common:])
+	// The common tokens are equal. The longer suffix is newer if it adds only numbers, as rc.1 does to rc.
+	extra := slices.Concat(x[common:], y[common:]) // the additional tokens of the longer suffix
 	return cmp.Compare(len(x), len(y)), len(extra) > 0 && isNumber(strings.Join(extra, ""))
 }
 

@@ -74,9 +74,9 @@ func IsDate(v string) bool {
 // parse splits a version string into its parts. ok is false if s is not in a recognized format.
 func parse(s string) (v version, ok bool) {
 	s = strings.TrimPrefix(strings.TrimPrefix(s, "v"), "V")
-	s = day().ReplaceAllString(s, "$1.$2.$3") // a date counts as three numbers
+	s = day().ReplaceAllString(s, "$1.$2.$3") // a leading YYYY-MM-DD counts as three numbers
 
-	digits := numbers().FindString(s)
+	digits := numbers().FindString(s) // the leading numbers, such as "1.2.3"
 	if digits == "" {
 		return v, false
 	}
@@ -88,18 +88,21 @@ func parse(s string) (v version, ok bool) {
 		v.numbers = append(v.numbers, n)
 	}
 
-	// Take the suffix apart from its end: -dirty, the part from git describe, and build metadata. v.rest collects the
-	// parts that do not order versions.
+	// Take the suffix apart from its end, which may be "-dirty". v.rest collects the parts that do not order versions.
 	suffix, dirty := strings.CutSuffix(s[len(digits):], "-dirty")
 	if dirty {
 		v.rest = "-dirty"
 	}
+
+	// Before that, git describe may have added the number of commits since the tag, and a commit ID.
 	if match := describe().FindStringSubmatch(suffix); match != nil {
 		described, commits := match[0], match[1] // such as "-5-g1a2b3c4" and "5"
 		v.commits, _ = strconv.ParseUint(commits, 10, 64)
 		v.rest += strings.TrimPrefix(described, "-"+commits)
 		suffix = strings.TrimSuffix(suffix, described)
 	}
+
+	// Before that, build metadata may follow a plus sign.
 	pre, build, _ := strings.Cut(suffix, "+")
 	if build != "" {
 		v.rest += "+" + build

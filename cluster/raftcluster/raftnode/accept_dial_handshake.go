@@ -255,10 +255,10 @@ func (p *port) forget(c net.Conn) {
 func (p *port) stop(ctx context.Context) error {
 	p.stopAccepting()
 	if p.accepted == nil {
-		return nil // never started
+		return nil // the accept loop was never started
 	}
 
-	// Interrupt the pending Accept.
+	// Interrupt the pending Accept, with a deadline in the past or else by closing the listener.
 	l, hasDeadline := p.listener.(interface{ SetDeadline(time.Time) error })
 	var err error
 	if hasDeadline {
@@ -271,12 +271,12 @@ func (p *port) stop(ctx context.Context) error {
 	}
 
 	select {
-	case <-p.accepted:
+	case <-p.accepted: // the accept loop has exited
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	if hasDeadline {
-		l.SetDeadline(time.Time{}) // fails only on a closed listener
+		l.SetDeadline(time.Time{}) // clears the deadline for the next user; fails only on a closed listener
 	}
 	return nil
 }

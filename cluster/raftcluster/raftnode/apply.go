@@ -118,7 +118,7 @@ func (n *Node) callLeader(ctx context.Context, kind byte, body []byte) (answer r
 		if ctx.Err() != nil {
 			return reply{}, unsure, fmt.Errorf("%w; last attempt: %w", context.Cause(ctx), lastErr)
 		}
-		if n.port.accepting.Err() != nil {
+		if n.port.accepting.Err() != nil { // the node is closing
 			return reply{}, unsure, fmt.Errorf("node %s: %w", n.c.ID, fs.ErrClosed)
 		}
 
@@ -137,11 +137,12 @@ func (n *Node) callLeader(ctx context.Context, kind byte, body []byte) (answer r
 		case got.status == replyUnknown:
 			unsure = true
 			lastErr = errors.New(string(got.body))
-		default:
+		default: // replyNotLeader: the call has had no effect
 			lastErr = errors.New("there is no leader")
 		}
 
-		// Retry after a delay with jitter, or as soon as the leader changes.
+		// Retry after a delay with jitter, or as soon as the leader changes. If ctx is done or the node closes, the
+		// next iteration returns the error.
 		pause := backoff.Delay(attempt, minRetryDelay, maxRetryDelay)
 		select {
 		case <-leaderChanged:
@@ -170,8 +171,8 @@ func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, erro
 	return n.callWhileLeader(ctx, to, kind, body)
 }
 
-// callWhileLeader sends a call to leader, another member. It cancels the call after a timeout, or once that member is
-// no longer the leader.
+// callWhileLeader sends a call to leader, another member, and returns its reply. It cancels the call after a timeout,
+// or once that member is no longer the leader.
 func (n *Node) callWhileLeader(ctx context.Context, leader raft.Server, kind byte, body []byte) (reply, error) {
 	timedOut := fmt.Errorf("no answer from the leader %s within %v", leader.ID, n.attemptTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, n.attemptTimeout, timedOut)
@@ -190,16 +191,17 @@ func (n *Node) callWhileLeader(ctx context.Context, leader raft.Server, kind byt
 		answer, err := n.caller.call(ctx, leader, kind, body)
 		done <- result{answer, err}
 	})
-	if !started { // the node is closing
+	if !started { // the node is closing, and the call was not sent
 		return reply{status: replyNotLeader}, nil
 	}
 
+	// Wait for the call. It always sends to done, also after a timeout or abort, because those end its context.
 	for {
 		select {
 		case got := <-done:
 			return got.answer, got.err
 		case <-poll.C:
-			// A frozen leader does not answer, but it is not the leader for long.
+			// A frozen leader never answers, but it is soon replaced. Abort the call when that happens.
 			if _, current := n.raft.LeaderWithID(); current != leader.ID {
 				abort(fmt.Errorf("%s is no longer the leader", leader.ID))
 			}
@@ -223,17 +225,17 @@ func (n *Node) applyHere(ctx context.Context, entry []byte) reply {
 	return reply{replyDone, append([]byte{o.status}, o.reply...)}
 }
 
-// awaitFuture waits for a raft operation, and converts its result to a reply: done, rejected without effect
-// (replyNotLeader), or unknown.
+// awaitFuture waits for a raft operation, and converts its result to a reply. The status is replyDone after success,
+// replyNotLeader if raft has rejected the operation without effect, and otherwise replyUnknown.
 func (n *Node) awaitFuture(ctx context.Context, f raft.Future) reply {
 	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // not in tasks, because a raft that shuts down may never answer
+	go func() { done <- f.Error() }() // Close does not wait for this, since a raft that shuts down may never answer
 	var err error
 	select {
 	case err = <-done:
 	case <-ctx.Done():
 		err = context.Cause(ctx)
-	case <-n.port.ctx.Done():
+	case <-n.port.ctx.Done(): // the node is closing
 		err = fs.ErrClosed
 	}
 

@@ -154,27 +154,31 @@ func (c *caller) takeIdle(id raft.ServerID) *callConn {
 // keep returns conn to the pool, and starts a goroutine that drops conn if the peer closes it. Without that goroutine,
 // a member's restart would fail the next call, with an unknown outcome.
 func (c *caller) keep(conn *callConn) {
-	// Reset the state that the goroutine shares with getConn. The read deadline limits how long conn stays idle.
+	// Reset the fields through which the goroutine and the next user of conn coordinate. The read deadline limits how
+	// long conn stays idle.
 	conn.watchDone = make(chan struct{})
 	conn.taken = false
 	conn.alive = false
 	conn.SetReadDeadline(time.Now().Add(idleTime))
 
 	c.mu.Lock()
-	pooled := !c.closed && len(c.idle[conn.id]) < idleCalls
-	if pooled {
+	addedToPool := !c.closed && len(c.idle[conn.id]) < idleCalls
+	if addedToPool {
 		c.idle[conn.id] = append(c.idle[conn.id], conn)
 	}
 	c.mu.Unlock()
-	if pooled && c.port.tasks.run(func() { c.watch(conn) }) {
+
+	// tasks.run starts the goroutine, unless the node is closing.
+	if addedToPool && c.port.tasks.run(func() { c.watch(conn) }) {
 		return
 	}
 
 	// The pool is full, or the node is closing.
 	c.drop(conn)
 	conn.Close()
-	if pooled {
-		close(conn.watchDone) // getConn may already have taken conn, and be waiting for its watch to end
+	if addedToPool {
+		// A call may have taken conn from the pool already, and be waiting for the goroutine that never started.
+		close(conn.watchDone)
 	}
 }
 

@@ -76,13 +76,13 @@ func (m *outcomeCache) encode() []byte {
 }
 
 // decodeOutcomeCache reads from a snapshot the outcomes of recent commands, which keep retries from being applied
-// twice. They follow floor, the log index up to which outcomes were evicted.
+// twice.
 func decodeOutcomeCache(b []byte) (*outcomeCache, error) {
 	truncated := errors.New("the list of applied commands is truncated")
 	if len(b) < 8 {
 		return nil, truncated
 	}
-	floor := binary.BigEndian.Uint64(b)
+	floor := binary.BigEndian.Uint64(b) // the log index up to which outcomes have been evicted
 	b = b[8:]
 
 	// Each outcome has a header (ID, log index, status and length of the reply), followed by the reply.
@@ -106,6 +106,7 @@ func decodeOutcomeCache(b []byte) (*outcomeCache, error) {
 		b = b[replyLen:]
 	}
 
+	// cache.put may have evicted further outcomes, and raised the floor beyond the stored one.
 	cache.floor = max(cache.floor, floor)
 	return cache, nil
 }

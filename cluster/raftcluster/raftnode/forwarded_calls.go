@@ -14,8 +14,8 @@ func (n *Node) answerCalls(c *conn) {
 	defer c.Close()
 	reader := bufio.NewReader(c)
 
-	// A goroutine peeks at the next byte, also while a call is served, to detect a disconnect. Nothing else uses reader
-	// until that goroutine has sent to peeked. startPeek returns false if the node is closing.
+	// startPeek starts a goroutine that waits for the next byte or a disconnect, and then sends the result to peeked.
+	// Until then, nothing else may use reader. startPeek returns false if the node is closing.
 	peeked := make(chan error, 1)
 	startPeek := func(onDisconnect func()) bool {
 		return n.port.tasks.run(func() {
@@ -28,7 +28,7 @@ func (n *Node) answerCalls(c *conn) {
 	}
 
 	c.SetReadDeadline(time.Now().Add(2 * idleTime))
-	if !startPeek(func() {}) {
+	if !startPeek(func() {}) { // there is no call to cancel yet
 		return
 	}
 	for {
@@ -40,7 +40,7 @@ func (n *Node) answerCalls(c *conn) {
 			return
 		}
 
-		// Serve the call, and cancel it if the caller disconnects.
+		// Serve the call. Meanwhile, peek for the next call, so that a disconnect cancels this one.
 		ctx, cancel := context.WithCancel(n.port.ctx)
 		if !startPeek(cancel) {
 			cancel()

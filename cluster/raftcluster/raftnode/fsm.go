@@ -72,13 +72,15 @@ func (f *fsm) Apply(l *raft.Log) any {
 	defer f.applied.Store(l.Index) // only after the entry has taken effect
 	switch {
 	case len(l.Data) > 0 && l.Data[0] == tagRecord:
-		// This entry may ask for a checksum of the application's data, which members then compare.
+		// An entry of the record may ask for a checksum of the application's data, which members then compare. Marked
+		// computes the checksum in that case.
 		f.replica.Marked(l.Data)
 		return f.machine.Apply(l.Index, l.Data[1:])
 	case len(l.Data) >= appHeader && l.Data[0] == tagApp:
 		return f.applyApp(l)
 	}
 
+	// The entry is of an unknown kind. f.foreign holds the unknown kinds that have already been logged.
 	var tag byte
 	if len(l.Data) > 0 {
 		tag = l.Data[0]
@@ -208,7 +210,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	appliedIndex := binary.BigEndian.Uint64(head[len(snapshotMagic):])
 
-	outcomes, err := readPart(r)
+	// Two parts follow: the outcomes of recent commands, and the upgrade record.
+	encodedOutcomes, err := readPart(r)
 	if err != nil {
 		return fmt.Errorf("raftnode: restore: %w", err)
 	}
@@ -216,11 +219,12 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("raftnode: restore: %w", err)
 	}
-	seen, err := decodeOutcomeCache(outcomes)
+	outcomes, err := decodeOutcomeCache(encodedOutcomes)
 	if err != nil {
 		return fmt.Errorf("raftnode: restore: %w", err)
 	}
 
+	// Restore the record, and then the application's state from the rest of r.
 	if err := f.machine.Restore(record); err != nil {
 		return fmt.Errorf("raftnode: restore the record: %w", err)
 	}
@@ -230,7 +234,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		}
 	}
 
-	f.seen = seen
+	f.seen = outcomes
 	f.applied.Store(appliedIndex)
 	return nil
 }
