@@ -80,8 +80,8 @@ func cancelledRun(v *decide.View, opt UnstageOptions) *tracking.Run {
 	return &run
 }
 
-// removedRun returns the value to store, which removes the staged or ended run in v and the result of any ended
-// rolling restart. It returns nil, nil if the request repeats a recent removal.
+// removedRun returns the value to write to the record in order to remove the staged or ended run in v, and the result
+// of any ended rolling restart. It returns nil if there is nothing to write.
 func removedRun(v *decide.View, by string) (*tracking.Run, error) {
 	if v.Run.Restart.InProgress() { // the restart began after Unstage looked for one
 		return nil, v.Restarting()
@@ -98,6 +98,7 @@ func removedRun(v *decide.View, by string) (*tracking.Run, error) {
 		return &run, nil
 	}
 
+	// There is nothing to remove. That is no error if the request repeats a recent removal.
 	justRemoved := !v.Run.Removed.IsZero() && v.Now.Sub(v.Run.Removed) < unstageRetryWindow
 	if justRemoved {
 		return nil, nil

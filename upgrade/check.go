@@ -57,7 +57,7 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 
 // checkAll runs the checks of this machine, the other members and the cluster, and merges them into one report.
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
-	// The members in unseen respond, although the membership still reports them as unhealthy.
+	// unseen lists the members that respond, although the membership still reports them as unhealthy.
 	view, unseen, err := o.observeSettled(ctx)
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)
@@ -67,7 +67,9 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return CheckReport{}, err
 	}
-	// An old archive that is only stored for a fleet starts no upgrade, and needs none of the other checks.
+
+	// An old archive that is only stored for a fleet starts no upgrade. ForSupply returns a ready report just for such
+	// an archive, which needs none of the other checks.
 	if report, err := o.checker.ForSupply(&view, opt); report.Ready || err != nil {
 		return report, err
 	}
@@ -81,6 +83,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	quorum := checkQuorum(&view, opt)
 	view = view.Without(opt.Forget)
 
+	// unchecked gives the reason for each member that has not checked its own machine.
 	report, unchecked, err := o.checkMemberMachines(ctx, &view, opt, unseen)
 	if err != nil {
 		return CheckReport{}, err
@@ -225,8 +228,9 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 		return check
 	}
 
-	if why := whyRunIsNoObstacle(v, opt, rel); why != "" {
-		check.Title = why
+	// The check passes if the recorded run has staged this very release, or is replaced by the upload.
+	if whyPasses := whyRunIsNoObstacle(v, opt, rel); whyPasses != "" {
+		check.Title = whyPasses
 		return check
 	}
 	remedy, blocks := blockingRunRemedy(run, opt)
@@ -234,6 +238,7 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 		return check
 	}
 
+	// The recorded run blocks the upgrade.
 	check.Result = Fail
 	if run.Wish == tracking.Cancel { // the run is already being cancelled, so the operator only has to wait
 		refusal := refuseCancelling(run)

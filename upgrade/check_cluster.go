@@ -117,18 +117,20 @@ func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
 
 // checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
 func checkQuorum(v *decide.View, opt CheckOptions) []Check {
-	// QuorumChecks returns a single check, which assumes that all members are up. If it passes, it is amended below.
+	// QuorumChecks returns a single check, which assumes that all members are up.
 	checks := v.QuorumChecks(opt.AllowOutage)
-	quorum := &checks[0]
+	quorum := &checks[0] // a pointer, so that changes to quorum show in checks
 	if quorum.Result != Pass {
 		return checks
 	}
 
+	// The check has passed. If a member that takes part is down, say that the result depends on its return.
 	included := v.Without(opt.Forget).Members
 	if slices.ContainsFunc(included, func(m cluster.Member) bool { return !m.Healthy }) {
 		quorum.Title = strings.TrimSuffix(quorum.Title, ".") + ", once the others answer."
 	}
 
+	// The quorum must also hold without the excluded members, unless the operator allows an outage.
 	refusal := refusalWithoutExcluded(*v, opt.Forget)
 	if refusal == nil {
 		return checks

@@ -54,14 +54,16 @@ func (o *Orchestrator) Feed() api.Feed { return o.feed }
 func (c Config) withFeed() Config {
 	variable := binfile.Variable(c.Started.Identity.Product, "FEED")
 	fromEnv := os.Getenv(variable)
-	disabled := c.disabledBy != nil
+	upgradesDisabled := c.disabledBy != nil
 
+	// Note where the settings come from, before they are overwritten. Disabled upgrades override the application's feed
+	// just as the environment does.
 	c.feedDir = c.resolveFeedDir()
 	c.feedBuiltIn = c.Feed != ""
-	c.feedFromEnv = fromEnv != "" || disabled
+	c.feedFromEnv = fromEnv != "" || upgradesDisabled
 
 	c.Feed = plaintext.Value(cmp.Or(fromEnv, c.Feed))
-	if disabled || c.Feed == "" || strings.EqualFold(c.Feed, "off") {
+	if upgradesDisabled || c.Feed == "" || strings.EqualFold(c.Feed, "off") {
 		c.Feed = ""
 		c.FeedOptions = FeedOptions{}
 		return c

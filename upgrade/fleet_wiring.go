@@ -40,8 +40,7 @@ func (c Config) validateFleet() error {
 }
 
 // wireFleet creates this server's fleet member, and sets c.Cluster and c.Tracking from c.Fleet. It returns the member
-// and the fleet settings for the record, or nils if c.Fleet is nil. asOld blocks this process's writes to the record
-// once it has started a successor process.
+// and the fleet settings for the record, or nils if c.Fleet is nil.
 func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	if c.Fleet == nil {
 		return nil, nil
@@ -55,21 +54,21 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 			"member", id, "error", err)
 	}
 
-	// If this server has been a member before, the backend must treat missing tables as an outage instead of creating
-	// them. The operator can override that with an environment variable.
+	// If this server has been a member before, missing tables mean an outage, and the backend must not create them.
 	saved := started.Journal.Now().Fleet
 	wasMember := saved.Seen != ""
 	creator, createsStorage := backend.(interface{ ExpectRecord() })
 	if createsStorage && wasMember {
 		product := started.Identity.Product
-		if binfile.IsSet(product, "NEW_DATABASE") {
+		if binfile.IsSet(product, "NEW_DATABASE") { // the operator allows new tables
 			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
 				"because", binfile.Variable(product, "NEW_DATABASE")+" is set")
 		} else {
-			creator.ExpectRecord()
+			creator.ExpectRecord() // forbids creating the tables
 		}
 	}
 
+	// The fence, asOld, blocks this process's writes once it has started a successor process.
 	member := fleet.New(fencedFleet{backend, asOld}, id, started, c.Logger)
 	c.Cluster = member
 	c.Tracking = backend.Record()

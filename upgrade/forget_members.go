@@ -12,13 +12,13 @@ import (
 
 // exclude makes the run in progress continue without the members in opt.Forget. If one of them is in its turn, the run
 // fails instead. Repeating the call succeeds.
-func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOptions) error {
-	// The first attempt uses the caller's view.
+func (o *Orchestrator) exclude(ctx context.Context, callerView decide.View, opt RetryOptions) error {
+	// The first attempt uses the caller's view, and later ones read the record again.
 	firstAttempt := true
 	observe := func(ctx context.Context) (decide.View, error) {
 		if firstAttempt {
 			firstAttempt = false
-			return v, nil
+			return callerView, nil
 		}
 		return o.observe(ctx)
 	}
@@ -29,7 +29,7 @@ func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOpti
 				Message: fmt.Sprintf("run %s is now %s", v.Run.ID, v.Run.Status), Remedy: "look at its status"}
 		}
 
-		// Only what the run does not have yet needs a write.
+		// Reduce the request to what is new: members that are not excluded yet, and an outage that is not allowed yet.
 		alreadyExcluded := func(id string) bool { return slices.Contains(v.Run.Forgotten, id) }
 		ids := slices.DeleteFunc(slices.Clone(opt.Forget), alreadyExcluded)
 		allowOutage := opt.AllowOutage && !v.Run.Rules.AllowOutage
@@ -45,7 +45,8 @@ func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOpti
 			return &failed, nil
 		}
 
-		// Leaders of every library version obey the stored plan. The list in the run is only for display.
+		// Exclude the members in two places: in the run, which is only for display, and in the stored plan, which
+		// leaders of every library version obey.
 		next := v.ExcludeMembers(ids, allowOutage, opt.By)
 		err := o.record.ExcludeInPlan(ctx, v.Run.ID, ids, allowOutage)
 		return &next, err

@@ -88,7 +88,7 @@ func (o *Orchestrator) finishRun(ctx context.Context, loopErr error) error {
 		fatal = o.shutdown.Park(ctx)
 	}
 
-	// Stop the old processes of earlier hand-overs, except after CatchUp, when the server keeps running.
+	// Stop the old processes of earlier hand-overs only if the server is exiting. After CatchUp, it keeps running.
 	if !o.c.inCatchUp {
 		o.old.Stop(o.started.OnTrial())
 	}
@@ -213,7 +213,7 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 			return err
 		}
 		if ctx.Err() != nil || lostRace {
-			// A shutdown is no failure, and neither is it that another writer was first.
+			// Neither a shutdown nor a lost race with another writer needs a back-off.
 			continue
 		}
 
@@ -288,7 +288,8 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	next := o.decide(ctx, &view)
 	reader.SetPolling(view.Polling(next))
 	if next.Do == decide.ActNothing {
-		// Wait no longer than until the step, another nudge of the members, or a notification is due.
+		// Wake up for the earliest of three times: the end of the decided wait, the next nudge of the members, and the
+		// next notification.
 		timeout := decide.Soonest(next.Wait, o.peers.NudgeGranted(ctx, &view))
 		return decide.Soonest(timeout, eventsDue), nil
 	}
@@ -299,7 +300,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	// A local failure must not keep the leader from coordinating: time limits and cancellations must still take effect.
 	if failedLocally(ctx, next, err) {
 		coordination := view.Coordinate()
-		if coordination.Do == decide.ActSwap {
+		if coordination.Do == decide.ActSwap { // this member leads, and has a change to write to the record
 			err = errors.Join(err, o.do(ctx, &view, coordination))
 		}
 	}
@@ -325,7 +326,7 @@ func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (ev
 	o.updateSnapshot(v)
 	o.turn.CollectOutput(ctx, v)
 
-	// A rolling restart claims the work that it has cut, before ReportCuts reports the rest.
+	// Work that a rolling restart has cut short is reported by that restart, so it must come before ReportCuts.
 	restartUnproven := o.rolling.Observe(ctx, v)
 	o.turn.ReportCuts(ctx)
 
@@ -340,8 +341,8 @@ func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (ev
 	eventsDue = o.events.Observe(ctx, v)
 	o.staging.CancelObsolete(&v.Run)
 
-	// Unless the binary is on trial, RecordRead releases the old process of a hand-over. That must wait until a rolling
-	// restart has proved itself.
+	// RecordRead releases the old process of a hand-over if the binary is not on trial. Skip the call while the old
+	// process must stand by, because the new process of a rolling restart has not stayed ready long enough.
 	keepOldProcess := restartUnproven && !v.Local.OnTrial
 	if !keepOldProcess {
 		o.trial.RecordRead()

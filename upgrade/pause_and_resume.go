@@ -25,7 +25,8 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 				return false
 			}
 			if run.PausedBy == decide.ByAnalysis {
-				// Without Held, the pause outlasts the alarm, and a resume does not override the alarm.
+				// The pause no longer belongs to the alarm: it outlasts the alarm, and resuming does not overrule the
+				// alarm.
 				run.Analysis.Held = false
 			}
 		}
@@ -106,23 +107,26 @@ func (o *Orchestrator) overruleAlarms(ctx context.Context, by string) (overruled
 			return nil, nil
 		}
 
-		// The alarms of a bake time are kept by the members, and all others in the record.
-		alarms := o.alarms(&v, o.askVersions(ctx, &v))
-		endedBake, err := o.bake.EndAlarms(ctx, &v, alarms)
+		// The members keep the alarms of their bake times, so ask them to end those.
+		allAlarms := o.alarms(&v, o.askVersions(ctx, &v))
+		endedBake, err := o.bake.EndAlarms(ctx, &v, allAlarms)
 		if err != nil {
 			return nil, record.Unavailable(err)
 		}
-		shown := v.WithDueAlarms()
-		inRecord := shown.Run.Analyzed().Alarm != "" || len(shown.Run.Alarms) > 0
 
-		// overruled stays set after a conflict, because an earlier attempt may have ended a bake time.
-		if endedBake || inRecord {
+		// The record keeps all other alarms. Include those that the leader has yet to write.
+		withDue := v.WithDueAlarms()
+		recordHasAlarm := withDue.Run.Analyzed().Alarm != "" || len(withDue.Run.Alarms) > 0
+
+		// This function is repeated after a write conflict. overruled is never reset, because an earlier attempt may
+		// have ended a bake time.
+		if endedBake || recordHasAlarm {
 			overruled = true
 		}
 		if !overruled {
 			return nil, nil
 		}
-		return shown.OverruleAlarms(by), nil
+		return withDue.OverruleAlarms(by), nil
 	})
 	return overruled, err
 }

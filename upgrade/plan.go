@@ -148,7 +148,8 @@ func (p *planner) listSteps() {
 	}
 }
 
-// describeRestarts reports how the restarts affect clients, and what a rollback would return to.
+// describeRestarts sets the report's Cost, which says how the restarts affect clients. It also completes WayBack, which
+// so far says that the previous binary is kept.
 func (p *planner) describeRestarts(ctx context.Context) {
 	report := &p.report
 	atOnce := 1
@@ -173,9 +174,9 @@ func (p *planner) describeRestarts(ctx context.Context) {
 		}
 	}
 
-	// In a fleet, warn of binaries whose older library version limits a rollback. The new release may be one of them.
+	// In a fleet, warn of binaries whose older library version limits a rollback.
 	if p.view.Fleet {
-		limitedRelease := ""
+		limitedRelease := "" // the new release's version, if it is such a binary too
 		if p.releaseLacks(ctx, features.FleetRollback) {
 			limitedRelease = report.To
 		}

@@ -33,7 +33,8 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 		Baked:            guard.BackFromBake(),
 	})
 
-	// A rollback in the bake time is undone if this older binary cannot read the data.
+	// If this binary was restored because its successor failed in the bake time, but cannot read the data, undo that
+	// rollback.
 	if guard.BackFromBake() && errors.Is(err, datafiles.ErrUnreadable) {
 		return errors.Join(err, guard.UndoBakeFailure(err))
 	}
@@ -41,10 +42,11 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 		return err
 	}
 
-	// A binary on trial that cannot start is rolled back at once. A failed copy does not count against the release.
+	// This binary is on trial, so roll it back at once if it cannot start.
 	const excused, notExcused = true, false
 	switch {
 	case errors.Is(err, datafiles.ErrNoCopy):
+		// The copy for a rollback has failed, which does not count against the release.
 		failure := journal.CauseOther.Failure("was not tried, for a reason unrelated to the release: %v", err)
 		return errors.Join(err, guard.Withdraw(failure, excused))
 	case errors.Is(err, datafiles.ErrUnreadable):

@@ -87,11 +87,14 @@ func (o *Orchestrator) survey(ctx context.Context) *outage {
 	// Here the quorum is missing, the cluster needs none, or the members are unknown.
 	storeErr := <-storeResult
 	switch {
-	case storeErr == nil && roll.listErr == nil: // the store does not depend on the missing members
+	case storeErr == nil && roll.listErr == nil:
+		// Both the store and the membership respond, so there is no outage.
 		return nil
-	case len(roll.members) == 0: // the members are unknown
+	case len(roll.members) == 0:
+		// The members are unknown, so the membership's error is the cause.
 		return &outage{cause: roll.listErr, roll: roll}
 	case !roll.needsQuorum():
+		// The cluster needs no quorum, so the store or the membership itself has failed.
 		return &outage{cause: errors.Join(storeErr, roll.listErr), roll: roll}
 	}
 	return &outage{noQuorum: true, roll: roll}
@@ -138,26 +141,26 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 		reports:  map[cluster.MemberID]PeerReport{},
 	}
 
-	listed := false // the membership has responded at least once
+	everListed := false // the membership has responded at least once
 	for {
 		// Ask the members and the membership concurrently.
-		var reports map[cluster.MemberID]PeerReport
+		var newReports map[cluster.MemberID]PeerReport
 		var asking sync.WaitGroup
-		asking.Go(func() { reports = o.peers.Answering(ctx, roll.members) })
-		members, err := o.c.Cluster.Members(ctx)
+		asking.Go(func() { newReports = o.peers.Answering(ctx, roll.members) })
+		listedMembers, err := o.c.Cluster.Members(ctx)
 		asking.Wait()
 
-		maps.Copy(roll.reports, reports)
-		for id := range reports {
+		maps.Copy(roll.reports, newReports)
+		for id := range newReports {
 			roll.answered[id] = true
 		}
 
 		if err == nil {
-			listed = true
-			roll.setMembers(members)
-			roll.undecided = o.cannotJudge(members)
-		} else if !listed && roll.listErr == nil {
-			roll.listErr = err // keep the first error, until the membership responds
+			everListed = true
+			roll.setMembers(listedMembers) // also clears roll.listErr
+			roll.undecided = o.cannotJudge(listedMembers)
+		} else if !everListed && roll.listErr == nil {
+			roll.listErr = err // the first error of a membership that has never responded
 		}
 
 		if roll.hasQuorum() {

@@ -170,10 +170,10 @@ func refuseRollbackAfterCommit(run *tracking.Run) error {
 // checkRollbackTarget returns nil if there is a version to roll back to, it is the version wanted, and it can read the
 // data. wanted is "" if the operator has named no version.
 func (o *Orchestrator) checkRollbackTarget(ctx context.Context, v *decide.View, wanted string) error {
-	// A release that was rolled back, or a newer one, is a target only by name.
 	target := v.RollbackPlan()
 	switch {
 	case target.To == "" && len(target.ByName) > 0:
+		// The only candidate is a release that was rolled back, which the operator has to name.
 		return &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
 			Message: "the only version to roll back to is " + target.ByName[0] + ", which was rolled back",
 			Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(target.ByName[0])}
@@ -181,6 +181,7 @@ func (o *Orchestrator) checkRollbackTarget(ctx context.Context, v *decide.View, 
 		why := "no member keeps a version that ran on all of them before " + v.Local.Version
 		return o.refuseNoPrevious(ctx, v, why)
 	case wanted == "" && v.LeadsForward(target.To):
+		// The target would be a step forward, which the operator has to ask for by name too.
 		return &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
 			Message: target.To + " is not older than the running version, and may be a release that was rolled back",
 			Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(target.To)}
@@ -240,26 +241,26 @@ func refuseCancelling(r *tracking.Run) *Refusal {
 
 // newRollbackRun returns the initial run for a rollback from the state v: its versions, and the run that it undoes.
 func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
-	to := v.RollbackPlan().To
-	from := v.VersionUndoneBy(to)
+	targetVersion := v.RollbackPlan().To
+	undoneVersion := v.VersionUndoneBy(targetVersion)
 	run := tracking.Run{
 		Kind:    tracking.KindRollback,
-		From:    from,
-		Archive: tracking.Archive{Product: o.started.Identity.Product, Version: to},
+		From:    undoneVersion,
+		Archive: tracking.Archive{Product: o.started.Identity.Product, Version: targetVersion},
 	}
 
-	// Normally the rollback undoes the recorded run, because that run has installed the version from. A failed attempt
-	// to install the same version again does not count.
-	last := &v.Run
-	failedReinstall := from == to && last.Reason != ""
-	if !last.Started.IsZero() && v.RunVersion() == from && !failedReinstall {
-		run.RollbackOf = last.Chain()
+	// Normally the recorded run has installed the undone version, so the rollback undoes that run. A failed attempt to
+	// install the same version again does not count.
+	recorded := &v.Run
+	failedReinstall := undoneVersion == targetVersion && recorded.Reason != ""
+	if !recorded.Started.IsZero() && v.RunVersion() == undoneVersion && !failedReinstall {
+		run.RollbackOf = recorded.Chain()
 		return run
 	}
 
 	// The recorded run installed nothing that is still running, so ask the journal which run has installed this binary.
 	installed := o.started.Journal.Now().Target()
-	if installed != nil && string(installed.New) == v.Local.Digest && v.Local.Version == from {
+	if installed != nil && string(installed.New) == v.Local.Digest && v.Local.Version == undoneVersion {
 		run.RollbackOf = installed.Run
 	}
 	return run

@@ -101,23 +101,24 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	return o.stageStored(ctx, view, upload, digest, opt)
 }
 
-// stageStored verifies and stages an upload that is in the local store under digest. It deletes the archive again
-// unless a run needs it.
+// stageStored verifies an upload that is in the local store under digest, and stages it or supplies it to the fleet. It
+// deletes the local archive again unless a run needs it.
 func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *staging.Upload, digest archive.Digest,
 	opt StageOptions) (Staged, error) {
-	// A supply is an older archive that fleet members need to catch up or roll back. It starts no upgrade.
-	supply, verifyErr := upload.VerifySupply(ctx, &v)
+	// A supply is an older archive that fleet members need to catch up or roll back. It starts no upgrade. For any
+	// other upload, both results are nil.
+	supply, invalidSupply := upload.VerifySupply(ctx, &v)
 	if already := o.installed(ctx, &v, digest); already != nil {
-		return *already, nil // every member runs this archive, so verifyErr does not matter
+		return *already, nil // every member runs this archive, so even an invalid supply is no error
 	}
-	if supply != nil {
+	if supply != nil { // the fleet stores the archive, so the local copy is not needed
 		err := o.fleet.Supply(ctx, staging.Describe(digest, *supply), opt.By)
 		o.deleteUnstagedUpload(ctx, upload)
 		return Staged{Release: *supply, Stored: true}, suggestOtherMember(&v, err)
 	}
-	if verifyErr != nil {
+	if invalidSupply != nil {
 		o.deleteUnstagedUpload(ctx, upload)
-		return Staged{}, suggestOtherMember(&v, verifyErr)
+		return Staged{}, suggestOtherMember(&v, invalidSupply)
 	}
 
 	// This is an ordinary upload.
@@ -386,19 +387,19 @@ func (o *Orchestrator) newStagingRun(v *decide.View, id string, uploaded trackin
 	}
 }
 
-// awaitStaged waits until every member holds the archive of run. If one lacks the free space, it
-// removes the run: an archive is staged on every member or on none.
-func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
-	noSpace, err := o.staging.AwaitStaged(ctx, run)
+// awaitStaged waits until every member holds the archive of the run with the given ID. If a member lacks the free
+// space, awaitStaged removes the run and returns that refusal, unless the run has become staged meanwhile.
+func (o *Orchestrator) awaitStaged(ctx context.Context, id string) error {
+	noSpace, err := o.staging.AwaitStaged(ctx, id)
 	if noSpace == nil {
-		return err
+		return err // success, or a failure that is not about space
 	}
 
-	// Remove the run only if it is still staging. If it has been staged meanwhile, the upload has succeeded after all.
+	// An archive is staged on every member or on none, so remove the run if it is still staging.
 	stagedMeanwhile := false
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		if v.Run.ID != run || v.Run.Status != tracking.Staging {
-			stagedMeanwhile = v.Run.ID == run && v.Run.Status == tracking.Staged
+		if v.Run.ID != id || v.Run.Status != tracking.Staging {
+			stagedMeanwhile = v.Run.ID == id && v.Run.Status == tracking.Staged
 			return nil, nil
 		}
 		removed := v.Tombstone("the upload, since " + noSpace.Member + " has no room for it").Run
@@ -409,7 +410,7 @@ func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
 	}
 
 	if stagedMeanwhile {
-		return nil
+		return nil // the upload has succeeded after all
 	}
 	return noSpace
 }

@@ -27,7 +27,7 @@ import (
 type admitFunc func(v decide.View) (done bool, err error)
 
 // launch starts the requested run and returns its ID. It implements Start, Retry and Rollback. Each attempt first calls
-// admit with the current state; if that reports done, launch returns the ID of the recorded run.
+// admit with the current state. If admit reports done, no run starts, and launch returns the ID of the recorded run.
 func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, admit admitFunc) (string, error) {
 	// This member starts one run at a time.
 	select {
@@ -50,7 +50,7 @@ func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, admit 
 		// Each attempt gets a fresh copy of the request, since a drain may end in between.
 		return launcher.attempt(ctx, v, request)
 	})
-	if err != nil || launcher.result.newID == "" {
+	if err != nil || launcher.result.newID == "" { // no run has started: the request has failed, or is a repetition
 		return launcher.result.existingID, err
 	}
 
@@ -114,17 +114,20 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 		return nil, err
 	}
 
-	// Unseen members respond, although the membership reports them as unhealthy.
+	// Find the members that respond, although the membership still reports them as unhealthy.
 	unseen := l.o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 
-	// The exclusions and skipped checks of the upload also apply to its start.
+	// The members that the upload has excluded stay excluded at the start, unless they are healthy by now.
 	startsStaged := v.Run.Status == tracking.Staged
 	if startsStaged {
 		request.Forget = decide.Union(request.Forget, withoutHealthy(&v, v.Run.Forgotten))
 	}
 	if err := v.Startable(request); err != nil {
+		// If the obstacle is members that only seem unhealthy, retry until the membership has noticed them.
 		return nil, l.retryIfUnseen(ctx, &v, unseen, err)
 	}
+
+	// The checks that the upload has skipped are skipped at the start too.
 	if startsStaged {
 		request.Skip = decide.Union(request.Skip, v.Run.Overrides)
 	}
@@ -140,21 +143,23 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 // attemptRollback returns the run that starts or retries a rollback in the state v, or nil if there is nothing to
 // write.
 func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
-	// The target of a rollback depends on the binaries that the members run and keep, so ask them before admit. A
-	// repeated request succeeds even if some have not answered.
+	// admit needs the target of the rollback, which depends on the binaries that the members run and keep.
 	reports := l.o.askVersions(ctx, &v)
 	if done, err := l.admit(v); done || err != nil {
 		l.result.existingID = v.Run.ID
 		return nil, err
 	}
 
-	// Cancel a rolling restart, and then try again. A drain stays if it has reserved the absence of a member.
+	// Cancel a rolling restart, or a drain that has not reserved the absence of a member yet.
 	if v.Run.Restart.InProgress() && v.Holder() == "" {
-		err := l.o.rolling.Preempt(ctx, request.By)
+		err := l.o.rolling.Preempt(ctx, request.By) // on success, this is record.ErrRetry
+
+		// A member may just have restarted, so give the membership time again to notice it.
 		l.unseenDeadline = time.Now().Add(peer.UnseenFor)
 		return nil, err
 	}
 
+	// Unlike a repeated request, a new rollback needs the answers of the members.
 	if err := requireVersions(&v, reports, request.Forget); err != nil {
 		return nil, err
 	}
@@ -176,16 +181,18 @@ func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request d
 // that. It returns an error if the rollback cannot start with those members.
 func (l *launcher) chooseRollbackMembers(ctx context.Context, v decide.View,
 	request decide.Launch) (decide.View, decide.Launch, error) {
-	// Unseen members respond, although the membership reports them as unhealthy.
+	// Find the members that respond, although the membership still reports them as unhealthy.
 	unseen := l.o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 	if len(unseen) > 0 {
+		// Those that have only stopped applying the log count as healthy, since the rollback may fix them.
 		l.o.progress.CountStalled(ctx, &v, unseen)
 	}
 
-	// Leave out the member whose absence a drain has reserved. If the rollback cannot do without that member, it is
-	// refused, but keeps the next drain from going first.
+	// Leave out the member whose absence a drain has reserved.
 	v, request, blockedByDrain := v.LeaveOutHolder(request)
 	if blockedByDrain != nil {
+		// The rollback cannot do without that member. Refuse it, but hold back the next drain, so that the operator can
+		// repeat the request first.
 		if err := l.o.rolling.MakeWay(ctx, request.By); err != nil {
 			return v, request, err
 		}
@@ -293,7 +300,8 @@ func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release arc
 	return plan, nil
 }
 
-// checkNewRun returns this member's check result if the members can perform run, and otherwise an error.
+// checkNewRun returns this member's check result if the members can perform run. Otherwise it returns a refusal, or
+// record.ErrRetry if the recorded run has changed during the checks.
 func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
 	request decide.Launch) (tracking.Checked, error) {
 	if request.PauseAfter > 0 {
@@ -303,7 +311,7 @@ func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tra
 	}
 
 	checked, err := o.runChecks(ctx, v, run, release, request)
-	if err == nil {
+	if err == nil { // the checks have passed, and the member IDs must still fit in the stored plan
 		return checked, v.Plannable(checked)
 	}
 
@@ -311,6 +319,8 @@ func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tra
 	if o.runHasChanged(ctx, &v.Run) {
 		return tracking.Checked{}, record.ErrRetry
 	}
+
+	// Notify the application if the new binary of an upgrade has failed its probe.
 	if run.Kind != tracking.KindRollback {
 		o.events.Refused(ctx, &v.Run, err)
 	}
@@ -391,9 +401,10 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 		return run, archive.Verified{}, err
 	}
 
-	release, err := o.staging.Release(ctx, &v.Run)
-	if err == nil {
-		err = o.trust.Admit(&v.Run, release)
+	// This is an upgrade. Its release must be valid and trusted, but the run is filled in either way.
+	release, releaseErr := o.staging.Release(ctx, &v.Run)
+	if releaseErr == nil {
+		releaseErr = o.trust.Admit(&v.Run, release)
 	}
 
 	run.From = v.UpgradeFrom(run.Archive.Version)
@@ -401,7 +412,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 		run.Ran = v.RanAtStart()
 		o.noteLastGood(ctx, *v, &run)
 	}
-	return run, release, err
+	return run, release, releaseErr
 }
 
 // draftRequestedRun returns the run that request asks for, with its ID, kind and target: a retry of the failed run in
@@ -444,20 +455,21 @@ func (o *Orchestrator) draftRequestedRun(v *decide.View, request decide.Launch) 
 	return run
 }
 
-// runChecks tests the prerequisites of the new run, and returns this member's result. It returns a refusal if a
-// blocking check fails here or on another member.
+// runChecks tests the prerequisites of the new run, and returns this member's summary of them. It returns a refusal if
+// a blocking check fails on any member, unless the run is in a fleet and would simply skip this member.
 func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
 	request decide.Launch) (tracking.Checked, error) {
 	if run.Kind == tracking.KindRollback {
 		return o.checkRollback(ctx, *v, *run, request)
 	}
 
-	result, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
+	ownSummary, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
 	if skipsFailingMember(v, checks, run.Rules.Rollout) {
-		// Return only the version, so that the run finds the failure again and handles it.
-		return tracking.Checked{Version: result.Version}, nil
+		// This member fails a check. Return only the version, so that the run finds the failure again and skips it.
+		return tracking.Checked{Version: ownSummary.Version}, nil
 	}
 
+	// Add the checks of all members that take part.
 	members := v.Without(request.Forget).Members
 	checks = append(checks, o.peers.CheckReady(ctx, members, request.Skip)...)
 
@@ -465,7 +477,7 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 	precheck.Skip(certificates, request.Skip)
 	checks = append(checks, certificates...)
 
-	return result, precheck.Refuse(checks)
+	return ownSummary, precheck.Refuse(checks)
 }
 
 // skipsFailingMember reports whether this member's checks have a blocking failure, and a fleet's run with these waves

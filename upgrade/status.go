@@ -176,10 +176,12 @@ func (o *Orchestrator) runStatus(v *decide.View) Status {
 // be set. duplicated lists the member IDs that several servers share.
 func nextActions(v *decide.View, status *Status, duplicated []string) []string {
 	run := &v.Run
-	rollbackDue := v.DueRollback().Version != ""
+	rollbackDue := v.DueRollback().Version != "" // a database restore or failover has erased a rollback
 	canCommit := !rollbackDue && len(duplicated) == 0 && commitApplies(v, status.Members)
-	rollbackChangesMember := len(status.Rollback.Members) > 0 || rollbackDue
-	canRollBack := rollbackChangesMember && !v.ResumesRollback()
+
+	// Offer a rollback if it would change something, and would not merely continue a failed rollback.
+	rollbackHasEffect := len(status.Rollback.Members) > 0 || rollbackDue
+	canRollBack := rollbackHasEffect && !v.ResumesRollback()
 	actions := decide.Actions(run, canCommit, canRollBack)
 
 	// Between runs, resume overrules the alarms. A damaged replica needs a repair instead.

@@ -35,7 +35,8 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 		member.Silent = "it is shutting down"
 	}
 
-	// During a run, even this member shows its data and its observation from the poll.
+	// Outside a run, this member reads its own data and observation directly. In all other cases, they come from the
+	// polled report.
 	if member.ID == o.self && v.Run.Status != tracking.Working {
 		member.Data = o.data.Status()
 		member.Bake = o.bake.Status()

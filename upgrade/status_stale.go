@@ -43,7 +43,7 @@ func (o *Orchestrator) statusOrStale(ctx context.Context, read func(context.Cont
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	// Look for an outage while read runs. The end of that search cancels read.
+	// Look for an outage in the background while read runs. Finding one cancels read, which might hang otherwise.
 	readFailed := make(chan struct{})
 	result := make(chan *outage, 1)
 	go func() {
@@ -56,10 +56,10 @@ func (o *Orchestrator) statusOrStale(ctx context.Context, read func(context.Cont
 		return status, nil
 	}
 
-	// read has failed or was cancelled. Let the search finish, to learn whether an outage is the cause.
+	// read has failed or was cancelled. Closing readFailed tells the search to finish; it always sends one result.
 	close(readFailed)
 	found := <-result
-	if found == nil {
+	if found == nil { // there is no outage, so the result of read stands
 		return status, err
 	}
 	refusal := o.refuseFor(found)

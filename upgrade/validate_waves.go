@@ -48,7 +48,7 @@ func requireSameRollout(r *tracking.Run, asked tracking.Rollout) error {
 }
 
 // planWaves returns the waves in which a run with these rules would upgrade the members in pending, with notes for the
-// operator. opt identifies the release.
+// operator. opt identifies the release. It returns nil if rules has no rollout settings.
 func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules tracking.Rules, opt CheckOptions,
 	plan PlanReport, pending []PlanStep) *api.Waves {
 	var due []string
@@ -61,18 +61,18 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	rules.AllowOutage = opt.AllowOutage
 
 	wantsWaves := rules.Rollout.Waves != "" && !v.Standalone()
-	whySerial := ""
+	whySerial := "" // the reason why the members would go one at a time anyway
 	if wantsWaves {
 		whySerial = o.whyPlanIsSerial(ctx, &v, opt, plan.To)
 	}
-	waves := v.PlanWaves(rules, due, whySerial) // nil only if rules.Rollout is empty
+	waves := v.PlanWaves(rules, due, whySerial)
 
 	notStaged := opt.Head != nil
 	if wantsWaves && notStaged && waves != nil && waves.AtOnce > 1 {
 		note := "one member at a time if " + plan.To + " does not support waves; this is known once it is staged"
 		waves.Notes = append(waves.Notes, note)
 	}
-	if rules.Rollout.FetchByWave {
+	if rules.Rollout.FetchByWave { // this is a rollout setting, so waves is not nil
 		waves.Notes = append(waves.Notes, fetchNote(&v, opt))
 	}
 	return waves

@@ -43,6 +43,7 @@ func (s *Server) Main(start func() error) error {
 		startErr = start()
 	}()
 
+	// Wait until either the framework or Run has returned.
 	select {
 	case <-f.returned:
 		return s.afterFramework(f, startErr)
@@ -52,7 +53,7 @@ func (s *Server) Main(start func() error) error {
 		}
 	}
 
-	// A signal has stopped Run, so give the framework time to return too.
+	// Run has returned nil first, which means that a signal has stopped it. Give the framework time to return too.
 	select {
 	case <-f.returned:
 		return startErr

@@ -57,11 +57,14 @@ type addedServer struct {
 	stopErr  error
 }
 
-// serve calls the application's serve function, unless ctx, the context of Run, is done or stop came first.
+// serve calls the application's serve function. It does nothing if ctx, the context of Run, is done, or if the server
+// has already been stopped.
 func (a *addedServer) serve(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
+
+	// Starting and stopping both set claimed, so the old value shows whether a stop came first.
 	if stoppedBeforeStart := a.claimed.Swap(true); stoppedBeforeStart {
 		return nil
 	}
@@ -72,6 +75,7 @@ func (a *addedServer) serve(ctx context.Context) error {
 		return err
 	}
 
+	// A serve function that returns early, although nothing has stopped it, probably does not block as it should.
 	returnedAtOnce := time.Since(began) < 5*time.Second
 	if returnedAtOnce && !a.stopped.Load() && !a.owner.shuttingDown() {
 		a.owner.Upgrade.Logger.Warn("shutting down: a serve function passed to Add returned right after its start; " +
@@ -89,12 +93,13 @@ func (a *addedServer) stop(ctx context.Context) error {
 // stopAndWait calls the application's stop function, and waits until its serve function has returned. If the server has
 // not started yet, stopAndWait only prevents that start.
 func (a *addedServer) stopAndWait(ctx context.Context) error {
+	// Starting and stopping both set claimed. If this stop is the first to set it, the server never starts.
 	if started := a.claimed.Swap(true); !started {
 		return nil
 	}
 	a.stopped.Store(true)
 
-	// If requests hang, a graceful stop would wait for them, so limit it unless the application has set its own limit.
+	// A graceful stop would wait for requests that hang. Limit that wait if the application has set no StopTimeout.
 	if cutoff.AfterHang(ctx) && a.owner.Upgrade.StopTimeout == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, stopServerAfterHang)
@@ -213,8 +218,8 @@ func (s *Server) connectStops(runCtx context.Context, config *service.Config, ap
 
 	// At shutdown, the stop functions run too, but a timeout is only logged.
 	app.Shutdown = func(ctx context.Context) error {
-		// If a binary on trial shuts down without being asked to, a rollback needs the watchdog's copies of the sockets.
-		// The watchdog would close them otherwise.
+		// If a binary on trial shuts down without being asked to, a rollback needs the sockets. Tell the watchdog to
+		// keep its copies of them open.
 		requested := runCtx.Err() != nil
 		if !requested && s.service.OnTrial(config) {
 			s.Sockets.Exec().KeepSockets()
@@ -229,7 +234,7 @@ func (s *Server) connectStops(runCtx context.Context, config *service.Config, ap
 	}
 	app.Abort = app.Shutdown
 
-	// After a hand-over, the servers stop together.
+	// After a hand-over, the servers that were registered with Add stop concurrently.
 	app.StopServers = func(ctx context.Context) {
 		for _, stop := range s.addStops {
 			go stop(ctx) // the stop sequence returns the error later
@@ -262,13 +267,14 @@ func fitIntoLease(c *upgrade.Config) {
 	c.RestartLease = cmp.Or(c.RestartLease, max(c.StopTimeout, stopTimeout)+margin)
 }
 
-// beforeRestart returns a Stop hook that calls stop and then last, which may be nil. stop gets the deadline of the
-// hook's context but not its cancellation: stop runs only once, so a SIGTERM during the restart must not cut it short.
-func beforeRestart(stop, last func(context.Context) error) func(context.Context) error {
+// beforeRestart returns a Stop hook that calls stopServers and then appHook, which may be nil.
+func beforeRestart(stopServers, appHook func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
+		// stopServers runs only once, so a SIGTERM during the restart must not cut it short. Its context therefore has
+		// the deadline of ctx, but not its cancellation.
 		graceful := context.WithoutCancel(ctx)
 		if deadline, ok := ctx.Deadline(); ok {
-			// At the deadline, the engine reports either its own error or this cause, so the cause names the limit too.
+			// Name the limit in the cause, because the engine may report this cause in place of its own timeout error.
 			limit := time.Until(deadline)
 			rounded := limit.Round(min(limit, time.Second))
 			cause := fmt.Errorf("no answer within %v: %w", rounded, context.DeadlineExceeded)
@@ -278,9 +284,9 @@ func beforeRestart(stop, last func(context.Context) error) func(context.Context)
 			defer cancel()
 		}
 
-		err := stop(graceful)
-		if last != nil {
-			err = errors.Join(err, last(ctx))
+		err := stopServers(graceful)
+		if appHook != nil {
+			err = errors.Join(err, appHook(ctx))
 		}
 		return err
 	}

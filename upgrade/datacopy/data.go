@@ -117,11 +117,15 @@ func (d *Data) Prepare(started *upgrade.Started) error {
 // already has are still called. Call Attach after the data is open and c.Restart is set, and before [upgrade.New].
 func (d *Data) Attach(c *upgrade.Config) {
 	files := d.files()
+
+	// The Drain hook creates the file for a copy, and the Stop hook fills it. The data can be copied only after the
+	// application's own Stop hook has closed it, so without that hook no file is needed.
 	if c.Drain != nil && c.Stop != nil {
 		c.Drain = d.wrapDrain(c.Drain)
 	}
 	c.Stop = d.wrapStop(c.Stop)
 
+	// Tell the copies when the binary is confirmed.
 	confirm := c.Restart.Confirm
 	c.Restart.Confirm = func() {
 		if confirm != nil {
@@ -130,11 +134,11 @@ func (d *Data) Attach(c *upgrade.Config) {
 		files.Confirmed()
 	}
 
-	// A rollback needs the consent of both the copies and the application. Two flags tell the engine that the Readable
-	// hook is this one, and whether it includes a hook of the application.
 	readable := c.Readable
-	files.Attached.Store(true)
-	files.OwnHook.Store(readable != nil)
+	files.Attached.Store(true)           // tells the engine that the Readable hook comes from this package
+	files.OwnHook.Store(readable != nil) // tells the engine whether the application has a Readable hook too
+
+	// A rollback needs the consent of both the copies and the application.
 	c.Readable = func(ctx context.Context, version string) error {
 		if err := files.Readable(ctx, version); err != nil {
 			return err

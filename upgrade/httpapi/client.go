@@ -296,8 +296,8 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 	return checkAPIResponse(response{status: resp.StatusCode, header: resp.Header, body: body}, from)
 }
 
-// checkAPIResponse returns answer, from the server at from, if it is a success of the API. With an error status, it
-// returns both answer and the decoded error. A redirect, or a body that is not JSON or is too long, is only an error.
+// checkAPIResponse returns an error unless answer, from the server at from, is a successful response of the API. It
+// returns answer too, if that is a success or has an error status.
 func checkAPIResponse(answer response, from string) (response, error) {
 	contentType := answer.header.Get("Content-Type")
 	mediaType, _, _ := mime.ParseMediaType(contentType)

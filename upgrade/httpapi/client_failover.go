@@ -96,6 +96,8 @@ func (a *failover) run() outcome {
 				continue // it has not answered since an earlier round
 			}
 			a.send(server)
+
+			// Wait a short time for this server. final means that some server's outcome has ended the failover.
 			answered := func() bool { return !a.pending[server] }
 			if result, final := a.await(answered, a.hedgeDelay()); final {
 				return result
@@ -110,7 +112,7 @@ func (a *failover) run() outcome {
 			allAnswered := func() bool { return len(a.pending) == 0 }
 			const noLimit = 0
 			result, final := a.await(allAnswered, noLimit)
-			if !final {
+			if !final { // every server has failed with a temporary error
 				result.err = a.roundErr
 			}
 			return result
@@ -121,6 +123,8 @@ func (a *failover) run() outcome {
 		if result, final := a.await(never, retryDelay(round)); final {
 			return result
 		}
+
+		// Keep this round's error as a fallback, and begin the next round without one.
 		a.earlierErr = cmp.Or(a.roundErr, a.earlierErr)
 		a.roundErr = nil
 	}
@@ -135,9 +139,8 @@ func (a *failover) send(server string) {
 	}()
 }
 
-// await collects the responses of the pending servers, and records their temporary errors. It returns the first outcome
-// that ends the failover, with final set. It returns without one once enough reports true or limit has passed. A limit
-// of 0 means no limit.
+// await collects the responses of the pending servers until one of them ends the failover, and returns that outcome
+// with final set. It returns earlier, without an outcome, once enough reports true or limit, if not 0, has passed.
 func (a *failover) await(enough func() bool, limit time.Duration) (_ outcome, final bool) {
 	var timeout <-chan time.Time
 	if limit > 0 {
@@ -153,12 +156,14 @@ func (a *failover) await(enough func() bool, limit time.Duration) (_ outcome, fi
 		case <-timeout:
 			return outcome{}, false
 		case <-a.ctx.Done():
+			// The caller has given up. This result has no server, and always ends the failover.
 			result.err = fmt.Errorf("httpapi: ask %s: %w", a.c.base(a.c.server()), context.Cause(a.ctx))
 		}
 		delete(a.pending, result.server)
 
-		if result, final := a.settle(result); final {
-			return result, true
+		// settle records a temporary error, and reports any other result as final.
+		if settled, final := a.settle(result); final {
+			return settled, true
 		}
 	}
 	return outcome{}, false

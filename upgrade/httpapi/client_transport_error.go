@@ -42,32 +42,33 @@ func (c *Client) proxyFor(r *http.Request) string {
 
 // transportError returns the error for a request to the server at from that got no response. via is the proxy, if any.
 func transportError(ctx context.Context, from, via string, err error) error {
+	// If ctx has ended, either the caller has given up, or the client's own timeout, errNoAnswer, has expired.
 	if ended := context.Cause(ctx); ended != nil {
 		if !errors.Is(ended, errNoAnswer) {
 			return fmt.Errorf("httpapi: ask %s: %w", from, ended)
 		}
-		err = ended // the client's own timeout means that the server is unreachable
+		err = ended // the timeout is reported as an unreachable server
 	}
 	if other, ok := otherScheme(from, err); ok {
 		return wrongSchemeError(from, other, err)
 	}
 
 	refusal := &api.Refusal{Kind: api.Unavailable, Reason: ReasonUnreachable, Message: "no answer from " + from}
-	why := &cause{err: err}
-	var bad *tls.CertificateVerificationError
-	if errors.As(err, &bad) {
+	explained := &cause{err: err} // err, with a plain text for the operator
+	var certErr *tls.CertificateVerificationError
+	if errors.As(err, &certErr) {
 		refusal.Reason = ReasonCertificate // asking again does not help
 		refusal.Message = "the certificate of " + from + " is not trusted"
-		why.text, refusal.Remedy = certificateFault(bad.Err)
+		explained.text, refusal.Remedy = certificateFault(certErr.Err)
 	} else {
-		why.text, refusal.Remedy = explainNetError(err)
+		explained.text, refusal.Remedy = explainNetError(err)
 	}
 
 	if via != "" {
-		why.text = "through the proxy " + via + ", " + why.text
+		explained.text = "through the proxy " + via + ", " + explained.text
 		refusal.Remedy = "Check that this proxy runs and leads there, or name the server in NO_PROXY."
 	}
-	refusal.Err = why
+	refusal.Err = explained
 	return refusal
 }
 

@@ -27,9 +27,8 @@ const (
 	paceEach  = 200 * time.Microsecond
 )
 
-// foldChecks returns the check results of r, shortened for a very large cluster to limit the response's size. It then
-// collapses each member's checks that passed or have not run into one entry, provided that the member has checked its
-// own machine.
+// foldChecks returns the check results of r. In a very large cluster, it limits the response's size by folding each
+// member's checks that need no attention into one entry.
 func foldChecks(r api.CheckReport) []api.Check {
 	if len(r.Members) <= foldAbove {
 		return r.Checks
@@ -46,16 +45,17 @@ func foldChecks(r api.CheckReport) []api.Check {
 	var checks []api.Check
 	folded := map[string]bool{}
 	for _, c := range r.Checks {
+		// Keep a check that needs attention, and every check of a member that has passed none on its own machine.
 		needsAttention := c.Result == api.Fail || c.Result == api.Skipped
 		if needsAttention || passed[c.Member] == 0 {
 			checks = append(checks, c)
 			continue
 		}
+
+		// All other checks of this member are folded into one entry, which is added at the first of them.
 		if folded[c.Member] {
 			continue
 		}
-
-		// One entry stands for all other checks of this member.
 		folded[c.Member] = true
 		checks = append(checks, api.Check{
 			ID:       api.CheckOwn,

@@ -57,8 +57,8 @@ type queryRules struct {
 	bodyKeys   map[string]string // the JSON key for each name of an option that belongs in the body instead
 }
 
-// queryRules returns the rules for a route's query. The known parameters are those in in.query, and the run options
-// that the route, in.scope, accepts in its query.
+// queryRules returns the rules for a route's query: which parameters it knows, which may be repeated, and which belong
+// in the body instead.
 func (in inputs) queryRules() queryRules {
 	rules := queryRules{
 		known:      slices.Clip(in.query), // shared between requests, so append must copy
@@ -69,6 +69,8 @@ func (in inputs) queryRules() queryRules {
 		rules.bodyKeys["version"] = "version"
 	}
 
+	// Add the run options. option.Query and option.Body are bit sets of the routes that accept the option in that
+	// place, and in.scope is this route's bit.
 	for _, option := range new(rollout.Options).Table() {
 		switch {
 		case option.Query&in.scope != 0:
@@ -99,33 +101,37 @@ func (r queryRules) unknownParam(name string) *api.Refusal {
 // start, retry or rollback, from its JSON body. route is the requested operation, which determines the options that
 // apply.
 func (h *Handler) runOptions(c *call, route rollout.Scope) (rollout.Options, error) {
-	var all rollout.Options
-	all.By = c.by
-	all.Note = c.note
+	var parsed rollout.Options
+	parsed.By = c.by
+	parsed.Note = c.note
 	if route&(rollout.Start|rollout.Retry|rollout.Rollback) != 0 {
-		if err := h.options(c, &all); err != nil {
-			return all, err
+		if err := h.options(c, &parsed); err != nil { // decodes the body
+			return parsed, err
 		}
 	}
 
+	// Each option of the table points to its field in parsed. option.Body and option.Query are bit sets of the routes
+	// that accept the option in that place.
 	query := c.r.URL.Query()
-	for _, option := range all.Table() { // each option points into all
-		// The body was decoded with the keys of all routes, so check that this route accepts what the body has set.
+	for _, option := range parsed.Table() {
+		// The body was decoded with the keys of all routes, so refuse a value that this route does not accept.
 		forbiddenInBody := option.Key != "" && option.Body&route == 0
 		if forbiddenInBody && option.Values() != nil {
-			return all, badRequest("this request does not accept %q in its body", option.Key)
+			return parsed, badRequest("this request does not accept %q in its body", option.Key)
 		}
-		if option.Min > 0 && *option.Count < 0 { // only a count has a minimum
-			return all, badRequest("%s is %d; expected a number of members", option.Key, *option.Count)
+
+		// An option with a minimum is a count, and the body must not make it negative.
+		if option.Min > 0 && *option.Count < 0 {
+			return parsed, badRequest("%s is %d; expected a number of members", option.Key, *option.Count)
 		}
 
 		if option.Query&route != 0 && query.Has(option.Param) {
 			if err := setFromQuery(option, query); err != nil {
-				return all, err
+				return parsed, err
 			}
 		}
 	}
-	return all, nil
+	return parsed, nil
 }
 
 // setFromQuery merges the query's value for option into the field that option points to, which the body may have set.
@@ -155,14 +161,13 @@ func setFromQuery(option rollout.Option, query url.Values) error {
 			return badRequest("%s is %q; expected a duration such as 1h", option.Param, text)
 		}
 
-		// The remaining cases are for a text, on which the query and the body must agree.
-	case *option.Text == "":
+	case *option.Text == "": // a text that the body has not set
 		*option.Text = text
 
-	case text != "" && text != *option.Text:
+	case text != "" && text != *option.Text: // a text on which the query and the body disagree
 		return badRequest("%s is %q in the query, and %q in the body", option.Param, text, *option.Text)
 	}
-	return err
+	return err // only an invalid boolean leaves an error here
 }
 
 // queryOf returns the URL query for those upgrade options in all that the operation route takes as query parameters.

@@ -158,38 +158,41 @@ func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, e
 	return none, ctx.Err()
 }
 
-// run performs the read r for all callers that share it, and stores the result in r. last is the previous read, or nil.
-func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(context.Context) (T, error)) (T, error) {
-	defer close(r.done)
+// run performs the pending read for all callers that share it, and stores the result there. previous is the read before
+// it, or nil.
+func (s *sharedRead[T]) run(ctx context.Context, pending, previous *reading[T],
+	read func(context.Context) (T, error)) (T, error) {
+	defer close(pending.done)
 
 	// To limit the load, wait until readGap has passed since the previous read began, or until that read has ended.
-	if last != nil {
-		lastEnded := last.done
+	if previous != nil {
+		previousEnded := previous.done
 		if s.paced {
-			lastEnded = nil // paced reads always wait for the whole gap
+			previousEnded = nil // paced reads always wait for the whole gap
 		}
-		gap := time.NewTimer(readGap - time.Since(last.began))
+		gap := time.NewTimer(readGap - time.Since(previous.began))
 		defer gap.Stop()
 		select {
 		case <-gap.C:
-		case <-lastEnded:
+		case <-previousEnded:
 		case <-ctx.Done():
 		}
 	}
 
-	// From here on, new callers share a later read, so that no result predates its request.
+	// Close the pending read to new callers, so that no result predates its request.
 	s.mu.Lock()
 	s.next = nil
-	r.err = ctx.Err()
-	if r.err == nil {
-		s.last = r
-		r.began = time.Now()
+	pending.err = ctx.Err()
+	if pending.err == nil { // the read begins now, and the next one measures its gap from here
+		s.last = pending
+		pending.began = time.Now()
 	}
 	s.mu.Unlock()
 
-	if r.err == nil {
-		r.value, r.err = read(ctx)
-		r.valid = ctx.Err() == nil // if this caller was cancelled, the others must read again
+	// Read without the lock, unless this caller was cancelled before the read began.
+	if pending.err == nil {
+		pending.value, pending.err = read(ctx)
+		pending.valid = ctx.Err() == nil // the other callers use only a valid result, and otherwise read again
 	}
-	return r.value, r.err
+	return pending.value, pending.err
 }

@@ -229,24 +229,25 @@ func withETag(v any) (reply, string, error) {
 	return rep, `"` + hex.EncodeToString(sum[:12]) + `"`, nil
 }
 
-// read serves a conditional GET: it returns the response from show, or 304 if the client's ETag matches. With "Prefer:
-// wait" it first waits for a change, or refuses if too many requests are already waiting.
+// read serves a conditional GET: it returns the response from show, or 304 if the client's ETag matches. A client that
+// sends "Prefer: wait" gets a long poll, if a slot is free for one.
 func (h *Handler) read(c *call, show view) (reply, error) {
 	group := h.readersOf(c.r)
-	have := c.r.Header.Values("If-None-Match")
+	clientETags := c.r.Header.Values("If-None-Match")
 	wait := preferWait(c.r.Header)
 
-	wantsToWait := wait > 0 && len(have) > 0
-	if wantsToWait && group.waiting.take() {
+	wantsToWait := wait > 0 && len(clientETags) > 0
+	if wantsToWait && group.waiting.take() { // take fails if too many requests are already waiting
 		defer group.waiting.release()
-		return h.longPoll(c, show, group, have, wait)
+		return h.longPoll(c, show, group, clientETags, wait)
 	}
 
+	// Respond at once: the client does not want to wait, or has got no slot.
 	rep, etag, err := show(c.r.Context(), group)
 	if err != nil {
 		return reply{}, err
 	}
-	if !etagMatches(have, etag) {
+	if !etagMatches(clientETags, etag) {
 		rep.header["ETag"] = etag
 		return withWait(rep, wait), nil
 	}
@@ -256,9 +257,10 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 	return withWait(notModifiedReply(etag), wait), nil
 }
 
-// longPoll returns the response from show as soon as its ETag matches none of the client's ETags in have. It gives up
-// after wait, or when the server drains or stops.
-func (h *Handler) longPoll(c *call, show view, group *readers, have []string, wait time.Duration) (reply, error) {
+// longPoll returns the response from show as soon as its ETag matches none of clientETags. It gives up after wait, or
+// when the server drains or stops.
+func (h *Handler) longPoll(c *call, show view, group *readers, clientETags []string,
+	wait time.Duration) (reply, error) {
 	// Get the revision before reading, so that a change in between ends the wait immediately.
 	revision, err := h.pollPosition(c.r.Context(), c)
 	if err != nil {
@@ -278,13 +280,14 @@ func (h *Handler) longPoll(c *call, show view, group *readers, have []string, wa
 		if err != nil {
 			return reply{}, err
 		}
-		if !etagMatches(have, etag) {
+		if !etagMatches(clientETags, etag) {
 			rep.header["ETag"] = etag
 			return withWait(rep, wait), nil
 		}
 
+		// Nothing has changed, so wait for the next revision.
 		revision, err = h.c.Upgrader.Wait(waitCtx, revision)
-		if err != nil {
+		if err != nil { // the time is up, the server drains or stops, or the wait has failed
 			return endLongPoll(waitCtx, c, err, withWait(notModifiedReply(etag), wait))
 		}
 	}

@@ -188,7 +188,7 @@ func redactStatus(s api.Status) api.Status {
 		}
 	})
 
-	// s shares what it points to with the original, so each part is copied before it changes.
+	// s is a shallow copy, so the analysis and the run are copied before they are changed.
 	if s.Analysis != nil {
 		analysis := *s.Analysis
 		analysis.Route = ""
@@ -198,6 +198,8 @@ func redactStatus(s api.Status) api.Status {
 	if s.Run != nil {
 		run := *s.Run
 		run.Cut = redactCutWork(run.Cut)
+
+		// Once the run has ended, its final state and its message may quote errors.
 		if s.FinalState != nil {
 			member := orEmpty(run.FailedMember)
 			reason := orEmpty(run.Reason)

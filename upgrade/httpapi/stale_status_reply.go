@@ -66,15 +66,17 @@ func (a response) staleStatus() (api.Status, bool) {
 // needs two seconds if one of the members hangs.
 const secondOpinionTime = 2200 * time.Millisecond
 
-// askStatus requests the status with failover. A stale status ends the retries, since its server has already waited
-// for the cluster. That server may be the only one that is cut off, so the others are asked once more.
+// askStatus requests the status with failover. If a server responds with a stale status, askStatus tries each other
+// server once for a current one.
 func (c *Client) askStatus(ctx context.Context) (response, error) {
 	q := request{method: http.MethodGet, path: statusPath, query: statusQuery(), acceptsStale: true}
-	first, err := c.ask(ctx, q)
+	first, firstErr := c.ask(ctx, q)
 	if _, stale := first.staleStatus(); !stale {
-		return first, err
+		return first, firstErr
 	}
 
+	// The server has already waited for the cluster, so it is not asked again. But it may be the only one that is cut
+	// off, so ask the others concurrently.
 	ctx, cancel := context.WithTimeout(ctx, secondOpinionTime)
 	defer cancel()
 	others := c.serverOrder()[1:] // the preferred server is the one that has responded
@@ -92,7 +94,7 @@ func (c *Client) askStatus(ctx context.Context) (response, error) {
 			return r.answer, nil
 		}
 	}
-	return first, err
+	return first, firstErr // no server has a current status, so the stale one stands
 }
 
 // asStale returns the staleError in err, or nil if there is none.

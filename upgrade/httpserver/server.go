@@ -232,10 +232,10 @@ func (s *Server) ensureBooted() error {
 	return s.Boot()
 }
 
-// serve adds the API and the health route to srv, and runs the engine while accept serves clients. Before a restart,
-// the functions in reads reread the caller's files to check that the next start would succeed.
+// serve adds the API and the health route to srv, and runs the engine while accept serves clients. The functions in
+// rereads run before a restart, to check that the next start could read the caller's files.
 func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error, url string,
-	reads ...func() error) error {
+	rereads ...func() error) error {
 	if err := s.ensureBooted(); err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 	config := s.settings()
 
 	// The routes can be added only once the engine exists.
-	mount := func(o *upgrade.Orchestrator) error {
+	addRoutes := func(o *upgrade.Orchestrator) error {
 		if err := s.mount(srv, config.APIConfig(o)); err != nil {
 			return err
 		}
@@ -259,8 +259,9 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 		return nil
 	}
 
+	// If accept has returned ErrServerClosed before the engine shuts srv down, the application has closed srv itself.
 	var closedByApp atomic.Bool
-	serve := func() error {
+	serveClients := func() error {
 		err := accept()
 		closedByApp.Store(errors.Is(err, http.ErrServerClosed))
 		return err
@@ -275,9 +276,9 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 
 	return s.service.Run(ctx, config, service.App{
 		URL:      url,
-		Rereads:  reads,
-		Mount:    mount,
-		Servers:  []func() error{serve},
+		Rereads:  rereads,
+		Mount:    addRoutes,
+		Servers:  []func() error{serveClients},
 		Shutdown: shutdown,
 	})
 }

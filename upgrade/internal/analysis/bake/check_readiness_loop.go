@@ -128,11 +128,11 @@ func (m *Monitor) tickBakeTime(ctx context.Context, bake journal.Bake, state *ti
 	}
 	m.notify(ctx)
 
-	// A period of unreadiness that began within the bake time extends it until the outcome is known, but for no more
-	// than twice the limit.
-	undecided := state.streak.total != 0 && state.streak.total <= 2*state.unreadyLimit
+	// The bake time ends when no time is left. A current period of unreadiness extends it, to see whether the binary
+	// recovers, until that period has lasted twice the limit.
+	awaitsRecovery := state.streak.total != 0 && state.streak.total <= 2*state.unreadyLimit
 	latest := m.bake()
-	if m.upToDate(latest).Left <= 0 && !undecided {
+	if m.upToDate(latest).Left <= 0 && !awaitsRecovery {
 		m.finish(latest)
 	}
 }
@@ -191,7 +191,9 @@ func (m *Monitor) checkReady(ctx context.Context, bake journal.Bake, streak *unr
 	}
 
 	if streak.cause == nil {
-		elapsed = time.Nanosecond // this is the first failure, so the time since the last tick does not count
+		// This is the first failure, so the time since the last tick does not count. A nanosecond marks the streak as
+		// begun.
+		elapsed = time.Nanosecond
 	}
 	streak.cause = readyErr
 	streak.total += elapsed

@@ -12,9 +12,9 @@ import (
 // journal. While the upgrade is still in progress, the remaining time does not decrease.
 func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 	inRun := m.runInProgress(bake)
-	toSave := m.collectSpent(bake, elapsed, inRun)
+	toSave := m.collectSpent(bake, elapsed, inRun) // 0 until enough time has passed to be worth a write
 
-	expires := time.Now().Add(bake.Time + limits.MaxDowntime).UTC()
+	newLapses := time.Now().Add(bake.Time + limits.MaxDowntime).UTC()
 	serving := m.c.Started.Observed() && !m.leaving()
 	m.edit(bake, func(b *journal.Bake) {
 		// If the next start finds Running still set, it counts a crash.
@@ -22,11 +22,11 @@ func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 			b.Running = true
 		}
 
-		// Lapses, the latest end of the observation, is fixed while a bake time counts down. During the run and in a
-		// watch, it is postponed once a minute.
-		expiryMoves := inRun || b.IsWatch()
-		if expiryMoves && expires.Sub(b.Lapses) > time.Minute {
-			b.Lapses = expires
+		// Lapses is the latest end of the observation. During the run, and in a watch (an observation without a bake
+		// time), it is postponed once a minute.
+		lapsesMoves := inRun || b.IsWatch()
+		if lapsesMoves && newLapses.Sub(b.Lapses) > time.Minute {
+			b.Lapses = newLapses
 		}
 
 		if inRun && !b.IsWatch() { // the whole bake time is still ahead
@@ -37,8 +37,8 @@ func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 	})
 }
 
-// collectSpent adds elapsed to the time that is kept in memory until it is worth a write to the journal. It returns
-// that time once it is, and otherwise 0. inRun means that the upgrade is still in progress, so that no time counts yet.
+// collectSpent accumulates elapsed in memory, to limit writes to the journal. Once the sum is worth a write, it returns
+// the sum and starts again; until then it returns 0. No time counts while inRun, that is, during the upgrade.
 func (m *Monitor) collectSpent(bake journal.Bake, elapsed time.Duration, inRun bool) (toSave time.Duration) {
 	saveAfter := min(bake.Time/10, time.Minute)
 	if bake.IsWatch() {
@@ -100,7 +100,8 @@ func (m *Monitor) adjustForClockStep(before time.Duration) (total time.Duration)
 	return total
 }
 
-// finish ends the bake time and logs its result, or ends the observation if bake is a watch.
+// finish ends the current phase of the observation: either the bake time, whose result it logs, or the watch, which is
+// the phase without a bake time.
 func (m *Monitor) finish(bake journal.Bake) {
 	if bake.Run != "" && !bake.IsWatch() {
 		m.logResult(bake)
@@ -109,10 +110,9 @@ func (m *Monitor) finish(bake journal.Bake) {
 	m.edit(bake, func(b *journal.Bake) {
 		switch {
 		case b.Failed == "" && !b.IsWatch():
-			// The bake time has passed, and a watch follows. In a watch, Time is zero, and Left is the negative of the
-			// time since the run.
-			b.Left = min(b.Left, 0) - b.Time
-			b.Time = 0
+			// The bake time has passed without a rollback, and a watch follows.
+			b.Left = min(b.Left, 0) - b.Time // in a watch, Left is the time since the run, negated
+			b.Time = 0                       // this marks the observation as a watch
 		case b.Failed == "" && b.Crashes == 0:
 			// The watch has ended with nothing to report.
 			*b = journal.Bake{}

@@ -65,21 +65,21 @@ func outranks(run *tracking.Run, crashes, other *tracking.Analysis) bool {
 	return !hidesNews
 }
 
-// CrashVerdict returns the verdict on the running binary's crashes, or nil if they have never warranted an alarm.
+// CrashVerdict returns the verdict on the running binary's crashes, or nil if there is none to report.
 func (m *Monitor) CrashVerdict(v *decide.View) *tracking.Analysis {
 	bake := m.bake()
-	if !bake.Alarming() { // it counts all crashes, so it stays true after the binary has recovered
-		return nil
+	if !bake.Alarming() {
+		return nil // the crashes have never been enough for an alarm
 	}
 	if bake.Failed != "" || bake.Version != v.Local.Version {
 		return nil // the binary that has crashed is no longer installed
 	}
 	if m.mightHoldRollback(bake, &v.Run) {
-		return nil
+		return nil // a verdict could pause the automatic rollback that has restored this binary
 	}
 
 	result := &tracking.Analysis{Run: bake.Run, Member: v.Self, Version: bake.Version, At: bake.CrashedAt}
-	if bake.Crashing {
+	if bake.Crashing { // the binary has not recovered from its crashes yet
 		result.Verdict = tracking.VerdictDegraded
 		result.Crashes = bake.Crashes
 		result.Text = crashVerdictText(bake)
@@ -124,16 +124,16 @@ func (m *Monitor) hasStayedHealthy() bool {
 	return startup > 0 && uptime >= startup+m.c.MinHealthy
 }
 
-// noteHealth records the health of this process in the journal. proven means that the process has been healthy for
-// MinHealthy, or that a rolling restart has confirmed it.
-func (m *Monitor) noteHealth(bake journal.Bake, proven bool) {
+// noteHealth records the health of this process in the journal. before is the entry that the caller has read. proven
+// means that the process has been healthy for MinHealthy, or that a rolling restart has confirmed it.
+func (m *Monitor) noteHealth(before journal.Bake, proven bool) {
 	started := m.c.Started
 	recovered := time.Since(started.At) >= limits.ObservationTime
 	healthy := proven && !m.leaving()
 
-	m.edit(bake, func(b *journal.Bake) {
-		// A healthy process shows that the settings work, so from now on its exit counts as a crash. The exception is
-		// the process that is itself leaving for a rolling restart.
+	m.edit(before, func(b *journal.Bake) {
+		// A healthy process that has not left for a rolling restart shows that the settings work. From now on, its exit
+		// counts as a crash.
 		leftForRestart := b.Restarted == started.BootID
 		if healthy && !leftForRestart {
 			b.Running = true
@@ -147,8 +147,9 @@ func (m *Monitor) noteHealth(bake journal.Bake, proven bool) {
 		}
 	})
 
-	latest := m.bake()
-	if latest.Running != bake.Running || latest.Crashing != bake.Crashing {
+	// Wake the control loop if the edit has changed either flag.
+	after := m.bake()
+	if after.Running != before.Running || after.Crashing != before.Crashing {
 		m.c.Record.Wake()
 	}
 }

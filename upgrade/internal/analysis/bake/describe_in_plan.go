@@ -27,7 +27,8 @@ func (p Plan) Describe(v *decide.View) []string {
 			"it is not monitored after the run"}
 	}
 
-	// Without a bake time, only the watch follows the run.
+	// Without a bake time, the release is still observed for crashes. They cause a rollback only if a hook vouches for
+	// the data, and automatic rollback is on.
 	if p.Length <= 0 {
 		observed := "after the run " + p.To + " is observed for " + limits.ObservationTime.String()
 		if p.Vouched && !p.NoRollback {
@@ -48,6 +49,7 @@ func (p Plan) Describe(v *decide.View) []string {
 		return sentences
 	}
 
+	// Some members run an older library version without bake time support, and a rollback would return to it.
 	sentences = append(sentences, "with an earlier version of the library, "+strings.Join(older, " and ")+
 		" cannot continue the bake time in a retry, or request the rollback or raise the alarm "+
 		"after a local rollback: the other members do that")

@@ -127,9 +127,10 @@ func refuseCommit(members []string, until time.Time) error {
 	}
 }
 
-// EndAlarms ends the bake time on each member of v whose bake time has raised one of alarms. It serves an operator who
-// overrules those alarms. ended reports whether any of them came from a bake time.
-func (m *Monitor) EndAlarms(ctx context.Context, v *decide.View, alarms []api.Alarm) (ended bool, err error) {
+// EndAlarms ends the bake times that have raised any of alarms, for an operator who overrules them. ended reports
+// whether there was such a bake time.
+func (m *Monitor) EndAlarms(ctx context.Context, v *decide.View, alarms []api.Alarm) (ended bool, ownErr error) {
+	// End this member's bake time directly, and collect the other members that have to end theirs.
 	var others []cluster.Member
 	for _, alarm := range alarms {
 		if alarm.Source != situation.AlarmBake {
@@ -138,18 +139,18 @@ func (m *Monitor) EndAlarms(ctx context.Context, v *decide.View, alarms []api.Al
 
 		ended = true
 		if alarm.Member == m.c.Self {
-			err = m.End()
+			ownErr = m.End()
 		} else {
 			member, _ := v.MemberOf(alarm.Member)
 			others = append(others, member)
 		}
 	}
 	if len(others) == 0 {
-		return ended, err
+		return ended, ownErr
 	}
 
 	if unconfirmed := m.c.Peers.EndBake(ctx, others); len(unconfirmed) > 0 {
 		return ended, errors.New(strings.Join(unconfirmed, " and ") + " has not confirmed the end of its alarm")
 	}
-	return ended, err
+	return ended, ownErr
 }

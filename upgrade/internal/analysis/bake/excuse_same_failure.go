@@ -47,33 +47,34 @@ func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 	})
 }
 
-// excuseIfSameFailure runs in the previous binary after an automatic rollback. If this binary does not become ready
-// either, it marks the rolled-back release as not at fault, so that it may be retried.
+// excuseIfSameFailure monitors the previous binary after an automatic rollback. If this binary does not become ready
+// either, it marks the rolled-back release as not at fault, so that the release may be retried.
 func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	store := m.c.Started.Journal
 	version := m.c.Started.Identity.Version
-	setback := store.Now().Setback
+	setback := store.Now().Setback // the last automatic rollback on this machine
 
 	sameFailure := false
 	switch {
 	case setback.Monitors(version, journal.Unready):
 		sameFailure = m.staysUnready(ctx, setback)
 	case setback.Monitors(version, journal.Crashes):
-		// A crash of this binary is counted at its next start, so this process only ends the period for that.
+		// The release kept crashing. If this binary crashes too, its next start counts that, so this process only
+		// waits until the monitoring period is over.
 		m.awaitEndOfSetback(ctx, setback)
 	default:
-		return
+		return // this binary is not being monitored
 	}
 	if ctx.Err() != nil {
 		return
 	}
 
-	// On error, the next start compares again.
+	// Record the outcome. If the write fails, the next start monitors the binary again.
 	_ = store.Note(func(j *journal.Journal) {
-		if !j.Setback.At.Equal(setback.At) { // it was replaced meanwhile
+		if !j.Setback.At.Equal(setback.At) { // another rollback has happened meanwhile
 			return
 		}
-		j.Setback.Symptom = ""
+		j.Setback.Symptom = "" // this ends the monitoring
 		if sameFailure {
 			j.Excuse(setback.Version)
 		}
@@ -102,6 +103,8 @@ func (m *Monitor) awaitEndOfSetback(ctx context.Context, setback journal.Setback
 // suggests that the environment was at fault, rather than the release of setback.
 func (m *Monitor) staysUnready(ctx context.Context, setback journal.Setback) bool {
 	wasReady := false // a binary that is starting is not ready
+
+	// lastChange is when the readiness last changed. It begins at the start or the rollback, whichever was later.
 	lastChange := m.c.Started.At
 	if setback.At.After(lastChange) {
 		lastChange = setback.At
@@ -118,12 +121,12 @@ func (m *Monitor) staysUnready(ctx context.Context, setback journal.Setback) boo
 		lasted := time.Since(lastChange)
 		switch {
 		case wasReady && ready && lasted >= limits.ExcuseStableTime:
-			return false
+			return false // the binary is stably ready
 		case !wasReady && m.c.Started.Progressing(setback.Within):
 			// The application reports that it is still starting, so the time so far does not count.
 			lastChange = time.Now()
 		case !wasReady && lasted >= startupAllowance(setback, err):
-			return true
+			return true // the binary has been unready for longer than a start may take
 		case ready != wasReady:
 			lastChange = time.Now()
 		}

@@ -87,23 +87,27 @@ func (m *Monitor) Status() *api.StatusBake {
 	bake := m.bake()
 	run := m.c.LastRun()
 	status := &api.StatusBake{Version: bake.Version, Crashes: bake.Crashes, Alarm: bake.Alarm}
-	if returned(bake, &run) {
+	if returned(bake, &run) { // this member has undone a rollback, because the restored binary kept crashing
 		status.Alarm = m.describeReturn(bake)
 		status.Returned = true
 		return status
 	}
 
-	failed := bake.Failed != ""
-	if !bake.Active() && !failed {
-		return nil
-	}
-	if bake.IsWatch() && bake.Alarm == "" { // the run reports a failure in a watch
+	rolledBack := bake.Failed != ""
+	if !bake.Active() && !rolledBack {
 		return nil
 	}
 
-	if failed && status.Alarm == "" {
+	// A watch, which is an observation without a bake time, shows only its alarm here. The run reports its failure.
+	if bake.IsWatch() && bake.Alarm == "" {
+		return nil
+	}
+
+	if rolledBack && status.Alarm == "" {
 		status.Alarm = m.describeLocalRollback(bake)
 	}
+
+	// If the running version is still observed, and that is in its bake time, show when the bake time ends.
 	if bake.Watches(m.c.Started.Identity.Version) && !bake.IsWatch() {
 		left := max(m.upToDate(bake).Left, 0)
 		status.Until = time.Now().Add(left).UTC()
@@ -140,14 +144,15 @@ func (m *Monitor) Run(ctx context.Context) {
 
 	var lastSetback time.Time
 	for ctx.Err() == nil {
-		// Each automatic rollback gets one comparison.
+		// After each automatic rollback, check once whether the restored binary fails too.
 		setback := m.c.Started.Journal.Now().Setback
 		if !setback.At.Equal(lastSetback) {
 			lastSetback = setback.At
 			background.Go(func() { m.excuseIfSameFailure(ctx) })
 		}
 
-		// A member that has undone a rollback has an alarm, but no observation that would send it.
+		// If a rollback run has installed the binary, this member may have undone that rollback since. No observation
+		// runs then to send the alarm, so send it here.
 		if m.bake().Restored {
 			m.notify(ctx)
 		}

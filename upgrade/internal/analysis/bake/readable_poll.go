@@ -13,9 +13,8 @@ import (
 // time.
 const readableInterval = 2 * time.Second
 
-// pollReadable keeps the journal up to date on whether the previous binary could read the data, in the trial and the
-// watch. A starting process or a watchdog needs that answer, but cannot ask the application. A hook call that
-// hangs changes nothing, since the release may be the cause.
+// pollReadable keeps the journal up to date on whether the previous binary could read the data. A starting process or a
+// watchdog needs that answer, but cannot ask the application.
 func (m *Monitor) pollReadable(ctx context.Context) {
 	started := m.c.Started
 	for ctx.Err() == nil {
@@ -26,12 +25,15 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 
 		switch {
 		case started.OnTrial() && !state.IsRollback():
+			// The new binary of an upgrade is on trial.
 			m.recordReadableInTrial(ctx)
 			wait.For(ctx, readableInterval)
 		case started.Observed() && state.Idle() && m.outsideBakeTime(state.Bake):
+			// The binary is accepted and still observed. In the bake time itself, handleSymptoms asks instead.
 			m.recordReadableInWatch(ctx, state.Bake)
 			wait.For(ctx, readableInterval)
 		default:
+			// No answer is needed here now, so sleep until the state changes.
 			select {
 			case <-m.dataWakeup:
 			case <-ctx.Done():
@@ -65,13 +67,15 @@ func (m *Monitor) recordReadableInWatch(ctx context.Context, bake journal.Bake) 
 func (m *Monitor) recordReadableInTrial(ctx context.Context) {
 	why, known := m.c.Unreadable(ctx)
 	if !known {
-		return
+		return // a hook call that hangs changes nothing, since the release may be the cause
 	}
 
 	store := m.c.Started.Journal
 	state := store.Now()
 	readable := why == ""
 	wasReadable := state.Unreadable == ""
+
+	// Write nothing if the application has ruled out a rollback for good, or if the answer is the same as before.
 	if state.Migrated() || readable == wasReadable {
 		return
 	}
@@ -80,7 +84,7 @@ func (m *Monitor) recordReadableInTrial(ctx context.Context) {
 		m.c.Log.Warn("this binary is no longer rolled back automatically", "because", why)
 	}
 	err := store.Note(func(j *journal.Journal) {
-		if !j.Confirmed {
+		if !j.Confirmed { // the trial may have ended meanwhile
 			j.NoteReadable(why)
 		}
 	})

@@ -32,26 +32,29 @@ func (m *Monitor) handleSymptoms(ctx context.Context, found symptoms) {
 	ctx, cancel := wait.Within(ctx, handleTimeout)
 	defer cancel()
 
-	// Until this member has rolled back, keep the journal up to date on what would prevent that.
+	// If this member has not rolled back yet, record in the journal what would prevent a rollback.
 	bake := m.bake()
 	if bake.Failed == "" {
 		obstacle, known := m.c.WhyNoRollback(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		// known is false if a hook hangs. During the run the old answer then stays, since the release may be the cause.
+
+		// Record the answer if it is known. If a hook hangs, the answer is unknown, and is recorded only after the run:
+		// during the run, the release may be the cause of the hang.
 		if known || !decide.Continues(m.c.LastRun(), bake.Run) {
 			m.edit(bake, func(b *journal.Bake) { b.NoRollback = obstacle })
 		}
 		bake = m.bake()
 	}
 
+	// Even without a fault here, the release has failed if another member has rolled it back.
 	if found.fault == "" {
 		found.fault = m.findPeerRollback(ctx, bake)
 	}
 	alarm := m.rollBackIfFailed(ctx, bake, found)
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return
+		return // the monitor is stopping; after a mere timeout, the alarm is still recorded
 	}
 
 	m.edit(bake, func(b *journal.Bake) {
@@ -71,25 +74,25 @@ func (m *Monitor) rollBackIfFailed(ctx context.Context, bake journal.Bake, found
 	if found.fault == "" {
 		return found.flapping + "; it is not rolled back, because it is ready in between"
 	}
-	if !bake.Active() {
+	if !bake.Active() { // the observation is over, so the fault only raises the alarm
 		return found.fault
 	}
 
-	// An obstacle concerns the previous binary. It does not matter once this member has rolled back, or if the
-	// rollback installs an archive, which has its own checks.
+	// An obstacle concerns the previous binary. It prevents the rollback only if this member has not rolled back yet,
+	// and would use that binary rather than an archive, which has its own checks.
 	obstacle := cmp.Or(bake.NoRollback, bake.Barred)
 	if obstacle != "" && bake.Failed == "" && !m.needsArchive(bake) {
 		return found.fault + "; it is not rolled back: " + obstacle
 	}
 
-	// An outage excuses a binary that is not ready, but not one that keeps crashing.
+	// An outage of the record excuses a binary that is not ready, provided that it has not crashed too often.
 	if found.outage && bake.CrashFailure().Why == "" {
 		return found.fault + "; it is not rolled back: " +
 			"the record could not be read meanwhile, so the release may not be at fault"
 	}
 
 	outcome := m.rollBack(ctx, bake, found.fault)
-	if outcome == "" {
+	if outcome == "" { // there was nothing to roll back
 		return found.fault
 	}
 	return found.fault + "; " + outcome
@@ -111,18 +114,21 @@ func (m *Monitor) needsArchive(bake journal.Bake) bool {
 	return previous == nil || previous.OldVersion != required.Version
 }
 
-// findPeerRollback looks for another member that has rolled back locally to an older library version, which cannot
-// report that itself. It returns a description of the rollback, or "".
+// findPeerRollback looks for another member that has rolled back locally, and cannot report that itself because its
+// restored binary has an older library version. It returns a description of the rollback, or "".
 func (m *Monitor) findPeerRollback(ctx context.Context, bake journal.Bake) string {
-	if m.c.Peers.Relayed() { // no such version joins a fleet
+	if m.c.Peers.Relayed() { // this is a fleet, which binaries with such an old library cannot join
 		return ""
 	}
 
+	// To limit the load, the members take turns at asking. peerChecks counts the rounds.
 	members, err := m.c.Cluster.Members(ctx)
 	m.peerChecks++
 	if err != nil || !m.hasTurnToCheckPeers(members) {
 		return ""
 	}
+
+	// Another version proves a rollback only after the run that installed the release, and before the next run.
 	run := m.c.LastRun()
 	if run.Chain() != bake.Run || run.Status == tracking.Working {
 		return ""
@@ -137,6 +143,8 @@ func (m *Monitor) findPeerRollback(ctx context.Context, bake journal.Bake) strin
 		if slices.Contains(answer.Features, features.Bake) { // it reports its own rollback
 			continue
 		}
+
+		// The member runs another version. If the run had upgraded it, it has rolled back since.
 		if m.wasUpgraded(ctx, answer.Member, bake) {
 			return fmt.Sprintf("%s rolled back from %s to %s in the bake time",
 				answer.Member, bake.Version, answer.Version)
@@ -245,6 +253,8 @@ func (m *Monitor) whyNotTarget(view *decide.View, answers map[string]api.PeerRep
 		return "it is not rolled back: there is no version that all members can roll back to"
 	}
 
+	// A member cannot restore its previous binary if it has revoked the key that signed it. In a fleet, only the
+	// members whose previous binary is the target restore it; the others install an archive.
 	for _, member := range view.Members {
 		answer := answers[string(member.ID)]
 		usesPreviousBinary := !view.Fleet || answer.Previous == target

@@ -75,7 +75,8 @@ func New(c Config) *Analyzer {
 		c.Meter.MayLackRoutes()
 	}
 
-	// Count by the routes of the baseline from the first request on, which may be a stream.
+	// Count by the routes of the baseline from the very first request, because that may be a long-lived stream. Without
+	// a baseline, base is empty and has no routes.
 	base, found := rule.Decode(j.Judged().Baseline)
 	c.Meter.Watch(traffic.PreviousBinary, base.Watched())
 
@@ -120,8 +121,7 @@ func (a *Analyzer) Run(ctx context.Context) {
 }
 
 // sleepWhileIdle saves wake-ups on a server without traffic and without a binary to judge. s is the latest sample, and
-// sampledAt is its time. If s is empty, sleepWhileIdle sleeps until traffic arrives, the control loop runs, or the
-// resource usage has to be read. It returns the number of seconds that it has skipped, all of which were as empty as s.
+// sampledAt is its time. It returns the number of whole seconds that it has slept through, all of them without traffic.
 func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, sampledAt time.Time) (skipped int) {
 	a.mu.Lock()
 	comparing := a.current != nil && a.current.judge != nil
@@ -129,15 +129,16 @@ func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, sampled
 	a.mu.Unlock()
 
 	if s.Reached || s.Dropped != 0 {
-		return 0
+		return 0 // there was traffic: a request has reached the application, or a connection has failed
 	}
 	if s.Full {
 		return 0 // a sample of a full route table may evict a route, so it cannot be repeated
 	}
 	if comparing || inRun || !a.c.Ready() {
-		return 0
+		return 0 // a binary is being judged, may be judged soon, or is still starting
 	}
 
+	// Sleep until the resource usage has to be read, traffic arrives, or the control loop runs.
 	secondsUntilUsage := rule.ResourceInterval - a.usage.seconds
 	select {
 	case <-time.After(time.Duration(secondsUntilUsage)*time.Second - time.Since(sampledAt)):
@@ -256,18 +257,20 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.saved = a.baselineForRun()
+	a.saved = a.baselineForRun() // kept in full, even if the journal gets only a part
 
-	base := a.saved
+	forJournal := a.saved
 	if a.primary() {
-		// The member will come back as a follower, so only the results of applying the log are comparable.
-		base = rule.Baseline{Entries: base.Entries}
+		// This member leads, and will come back as a follower. Only the results of applying the log are comparable.
+		forJournal = rule.Baseline{Entries: forJournal.Entries}
 	}
-	base.Led = a.primary() || time.Since(a.led) < justLed
+	forJournal.Led = a.primary() || time.Since(a.led) < justLed // the member leads, or did until just now
 
-	next.Baseline, _ = json.Marshal(base) // on error, the next binary is not judged
+	next.Baseline, _ = json.Marshal(forJournal) // on error, the next binary is not judged
 	next.Before = a.recentTraffic()
-	next.LastGood = a.inheritLastGood() // even if the next binary is the last good version, since its trial may fail
+
+	// Pass on the last good version even if the next binary is that version, since its trial may fail.
+	next.LastGood = a.inheritLastGood()
 	return next
 }
 

@@ -103,17 +103,18 @@ func (a *Analyzer) passesOnLastGood() bool {
 	return !superseded
 }
 
-// predecessorAsLastGood returns the predecessor of the running binary as the last good version. found is false if it
-// does not become that. The caller holds a.mu.
+// predecessorAsLastGood returns the binary that ran before this one as the last good version, if the running binary has
+// an alarm and its predecessor qualifies. The caller holds a.mu.
 func (a *Analyzer) predecessorAsLastGood() (_ journal.LastGood, found bool) {
 	c := a.current
 	run := &a.facts.Run
 	switch {
 	case !a.isUnderAlarm(): // the running binary is good itself
 		return journal.LastGood{}, false
-	case c.restored: // the running binary is the predecessor
+	case c.restored: // a local rollback has restored the predecessor, so it is the running binary
 		return journal.LastGood{}, false
-	case c.rollback && decide.LastGood(run) != c.OldVersion: // the version that was rolled back is not known to be good
+	case c.rollback && decide.LastGood(run) != c.OldVersion:
+		// A rollback run has replaced the predecessor, and the record does not name that version as good.
 		return journal.LastGood{}, false
 	}
 
@@ -156,7 +157,8 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 		return
 	}
 
-	// Keep the accepted findings here, since the record forgets those of an earlier release once its alarm has ended.
+	// Copy the findings that an operator has accepted, since the record forgets those of an earlier release once its
+	// alarm has ended.
 	acceptedNow := decide.AcceptedFindings(&a.facts.Run, a.c.Started.Identity.Version)
 	accepted := decide.Union(good.Accepted, acceptedNow)
 	if len(accepted) > len(good.Accepted) {
@@ -164,6 +166,7 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 		second.unsaved = true
 	}
 
+	// A judge with Leads set excuses a leader's extra work. That is needed only against a follower's baseline.
 	second.judge.Leads = a.facts.Leads && !second.asLeader
 	second.judge.Accept(accepted)
 	if !starting {
@@ -219,10 +222,12 @@ func (a *Analyzer) beginSecondComparison() {
 // has the same finding.
 func (a *Analyzer) reportWorseThanLastGood(found rule.Finding) {
 	c := a.current
-	c.second.confirmed = true
+	c.second.confirmed = true // c.second is the state of the comparison with the last good version
 
+	// The alarm belongs to the run that installed this binary. After a local rollback that is not c.Run, which
+	// installed the binary that has failed.
 	run := c.Run
-	if c.restored { // c.Run has installed the binary that was rolled back, and must not get the restored one's alarm
+	if c.restored {
 		run = c.LastGood.Run
 	}
 
@@ -239,9 +244,9 @@ func (a *Analyzer) reportWorseThanLastGood(found rule.Finding) {
 		After:    c.second.after.Summary(PointsAfter, found.Hangs),
 	}
 
-	old := c.LastGood.Result
-	sameFinding := decide.MainFinding(old) == decide.MainFinding(next)
-	if sameFinding && time.Since(old.At) < refreshDegraded {
+	previous := c.LastGood.Result // may be nil, and then has no finding
+	sameFinding := decide.MainFinding(previous) == decide.MainFinding(next)
+	if sameFinding && time.Since(previous.At) < refreshDegraded {
 		return
 	}
 	c.LastGood.Result = next

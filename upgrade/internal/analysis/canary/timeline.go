@@ -30,10 +30,10 @@ func (t *Timeline) Add(c traffic.Counts) {
 	*t = append((*t)[excess:], c)
 }
 
-// Summary returns the sum of t, and a series of at most that many points. With hangs, a request that has no response
-// yet counts as failed.
-func (t Timeline) Summary(points int, hangs bool) tracking.Traffic {
-	all := t.sum(hangs)
+// Summary returns the totals of t, and its course as a series of at most maxPoints points. If pendingFails is set, a
+// request that has no response yet counts as failed.
+func (t Timeline) Summary(maxPoints int, pendingFails bool) tracking.Traffic {
+	all := t.sum(pendingFails)
 	summary := tracking.Traffic{
 		Seconds:  len(t),
 		Requests: all.Requests,
@@ -45,11 +45,12 @@ func (t Timeline) Summary(points int, hangs bool) tracking.Traffic {
 		return summary
 	}
 
-	// Leave out the oldest seconds that do not fill a point, because a shorter one would look like a drop in traffic.
-	secondsPerPoint := (len(t) + points - 1) / points
+	secondsPerPoint := (len(t) + maxPoints - 1) / maxPoints // rounded up
+
+	// Leave out the oldest seconds that do not fill a point, because a shorter point would look like a drop in traffic.
 	remainder := len(t) % secondsPerPoint
 	for part := range slices.Chunk(t[remainder:], secondsPerPoint) {
-		summary.Series = append(summary.Series, part.sum(hangs))
+		summary.Series = append(summary.Series, part.sum(pendingFails))
 	}
 	return summary
 }

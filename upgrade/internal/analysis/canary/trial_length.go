@@ -12,8 +12,8 @@ import (
 const noticeSilence = 3 * time.Second
 
 // Hold decides whether the trial of the running binary must continue, because the analysis has doubts or lacks
-// evidence. It returns the latest end of that extension, or zero if none is needed, and a phrase for the cause, which
-// may be "". canary means that other members wait for this one. The result is never after limit, unless limit is zero.
+// evidence. canary means that other members wait for this one. until is the latest end of the extension, or zero if
+// none is needed; it is never after a limit that is set. awaits is a phrase for the cause, or "".
 //
 // Hold also updates the analysis result, so that the verdict and the end of the extension are reported together.
 func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits string) {
@@ -30,7 +30,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 	if began.IsZero() { // the binary has not been healthy yet
 		began = now
 	}
-	if c.verdict() == tracking.VerdictFailed { // the rollback has begun
+	if c.verdict() == tracking.VerdictFailed { // the rollback has begun, so the binary must not be accepted meanwhile
 		return began.Add(limits.MaxTrial), ""
 	}
 
@@ -45,8 +45,8 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 		}
 	}
 
-	// Every call overwrites these fields, so those of the trial's last call describe how the trial has ended.
-	c.holding = length > 0 && now.Before(until)
+	// Record the state of the trial. Every call overwrites it, so after the last call it shows how the trial ended.
+	c.holding = length > 0 && now.Before(until) // an extension is needed, and has time left
 	c.endedUnserved = !c.judge.Served()
 	c.endedInDoubt = !c.holding && c.finding.Verdict == rule.Doubt
 	a.publish()
@@ -69,10 +69,11 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 	working := run.Status == tracking.Working
 	inOwnRun := working && run.Chain() == c.Run
 
-	// A doubt prolongs the trial even after its run has ended, unless it needs more requests while the next run waits.
+	// A doubt prolongs the trial, even after its run has ended. The exception is a trial that gets no requests to
+	// settle the doubt, while the next run waits for it.
 	nextRunWaits := working && !inOwnRun
-	silent := now.Sub(c.lastRequest) >= 2*noticeSilence
-	wouldBlockNextRun := nextRunWaits && silent
+	noRecentRequests := now.Sub(c.lastRequest) >= 2*noticeSilence
+	wouldBlockNextRun := nextRunWaits && noRecentRequests
 	if c.finding.Verdict == rule.Doubt && !wouldBlockNextRun {
 		return limits.MaxTrial, "has seen failures or worse service, and is waiting for more evidence"
 	}
@@ -80,13 +81,15 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 		return 0, "" // once its run has ended, a trial waits for no traffic
 	}
 
+	// A canary whose previous binary had traffic may get a longer trial.
 	if canary && c.hasTraffic {
 		if length := c.canaryTrialLength(run.Rules.MinHealthy); length > 0 {
 			return length, ""
 		}
 	}
 
-	// Any member waits for the traffic that the previous binary had.
+	// Any member waits for the traffic that the previous binary had. The cause is named only after some time in which
+	// that traffic was not served.
 	trafficWait := c.judge.AwaitsTraffic()
 	if trafficWait > 0 && !c.judge.Served() && now.Sub(began) >= noticeSilence {
 		return trafficWait, waitsForClients
@@ -127,24 +130,26 @@ func (a *Analyzer) DescribeTrials(p TrialPlan) []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	longest := min(limits.MaxTrafficWait, p.Limit).Round(time.Second)
+	// Work out how long a trial may wait for client requests.
+	longestWait := min(limits.MaxTrafficWait, p.Limit).Round(time.Second)
 	why := " on a member that waits for client requests"
 	if p.Standalone {
-		longest = min(longest, a.history.Baseline().Patience())
+		longestWait = min(longestWait, a.history.Baseline().Patience())
 		why = " while it waits for client requests"
 	}
 
 	everyTrial := "a trial takes " + p.MinHealthy.String()
-	if longest > p.MinHealthy {
-		everyTrial += ", or up to " + longest.String() + why
+	if longestWait > p.MinHealthy {
+		everyTrial += ", or up to " + longestWait.String() + why
 	}
 	everyTrial += "; failing requests prolong it"
 
-	if !p.HasCanary || longest <= p.MinHealthy {
+	// The canary gets its own sentence only if its trial could be longer than MinHealthy.
+	if !p.HasCanary || longestWait <= p.MinHealthy {
 		return []string{everyTrial}
 	}
 
-	canary := "a canary that serves clients stays on trial for " + longest.String()
+	canary := "a canary that serves clients stays on trial for " + longestWait.String()
 	if limits.ShortensTrials(p.MinHealthy) {
 		canary = "a MinHealthy below " + limits.DefaultMinHealthy.String() + " also shortens the canary's trial, to " +
 			p.MinHealthy.String()

@@ -34,15 +34,16 @@ type assessment struct {
 // caller holds a.mu.
 func (a *Analyzer) publish() bool {
 	c := a.current
-	onTrial := a.c.Started.OnTrial() && !c.rollback
+	onTrial := a.c.Started.OnTrial() && !c.rollback // only the trial of an upgrade counts
 	after := c.after.Summary(PointsAfter, c.clients.Hangs)
 	if c.finding.Verdict == rule.Degraded {
-		c.degradedUntil = time.Time{} // this process has its own evidence now
+		// This process has its own evidence now, so stop keeping the alarm of a process from before a restart.
+		c.degradedUntil = time.Time{}
 	}
 
 	assessed, ok := a.assess(&after, onTrial)
 	if !ok {
-		return false
+		return false // the published result must stay as it is
 	}
 	next := &tracking.Analysis{
 		Run:      c.Run,
@@ -161,6 +162,8 @@ func (c *comparison) keepsAlarm() bool {
 // so far. The caller holds a.mu.
 func (a *Analyzer) whyPending(after *tracking.Traffic, onTrial bool) string {
 	c := a.current
+
+	// A rollback whose requests have only failed so far is pending, even outside a trial.
 	rollbackOnlyFails := c.rollback && c.judge.OnlyFails()
 	if rollbackOnlyFails || a.outageContinues() {
 		return OnlyFails
@@ -169,11 +172,12 @@ func (a *Analyzer) whyPending(after *tracking.Traffic, onTrial bool) string {
 		return ""
 	}
 
+	// The trial is prolonged, and no client request has arrived yet.
 	if c.holding && c.judge.AwaitsTraffic() > 0 && after.Requests == 0 {
 		return waitsForClients
 	}
 
-	// The first errors are no pass, before there are enough requests to compare the error rate.
+	// A binary with errors cannot pass until there are enough requests to compare its error rate.
 	hasUnscoredErrors := c.hasTraffic && after.Failed > 0 && !c.judge.Scored()
 	if c.holding || c.finding.Verdict == rule.Doubt || hasUnscoredErrors {
 		return "is being compared with the previous binary"
@@ -181,21 +185,22 @@ func (a *Analyzer) whyPending(after *tracking.Traffic, onTrial bool) string {
 	return ""
 }
 
-// failedRequests returns the number of failed requests of a new binary that has served none successfully, if that
-// number warrants an alarm. Otherwise it returns 0. It covers failures that may be too few for a finding of the judge.
+// failedRequests returns the number of failed requests of a new binary that has served none successfully. It returns 0
+// if they do not warrant an alarm. This catches failures that are too few for a finding of the judge.
 func (a *Analyzer) failedRequests() int {
 	if !a.failuresMayRaiseAlarm() {
 		return 0
 	}
 
-	// In a cluster, only the routes of the baseline count, since a member's role decides which others it serves.
+	// By default, only the routes of the baseline count, since a member's role decides which other routes it serves.
 	c := a.current
 	failed := c.judged.Failed
 	needed := int64(limits.MinFailures)
 	if a.facts.Standalone && !c.rollback {
-		// In the upgrade of a standalone server, every route counts. A single failure suffices during the trial, or to
-		// keep an alarm.
+		// In the upgrade of a standalone server, every route counts.
 		failed = c.all.Failed
+
+		// A single failure suffices during the trial, or to keep an alarm that is already raised.
 		if a.c.Started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
 			needed = 1
 		}

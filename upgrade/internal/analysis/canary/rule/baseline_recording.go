@@ -32,23 +32,23 @@ func (h *History) Baseline() Baseline {
 	return b
 }
 
-// Add adds one second of traffic to the history. Until the binary is ready, only routes with successes count. Add
-// returns the sum over the routes that mostly succeed, and the routes that it has merged or removed, in the form that
-// traffic.Meter.Merge takes.
+// Add adds one second of traffic to the history. ready means that the binary is ready. total is the traffic on the
+// usable routes, which are those that mostly succeed. merged lists the routes that Add has merged or removed, for
+// traffic.Meter.Merge.
 func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merged map[string]string) {
 	h.b.Revision = asDelivered
 	if ready {
 		h.age++
 		h.addConnections(s)
 	}
-	grown := h.addNewRoutes(s, ready)
+	hasNewRoutes := h.addNewRoutes(s, ready)
 
 	var openStreams int64
 	succeeded := false
 	for name, profile := range h.b.Routes {
 		counts := s.Routes[name]
 		if !ready && !counts.Works() {
-			continue
+			continue // until the binary is ready, only routes with successes count
 		}
 
 		wasUsable := profile.usable()
@@ -56,6 +56,7 @@ func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merge
 		profile.add(counts)
 		h.b.Routes[name] = profile
 
+		// A route counts toward the total if it was usable before this second, or is now.
 		if wasUsable || profile.usable() {
 			total.Add(contributionToTotal(counts))
 			openStreams += counts.Open
@@ -69,7 +70,9 @@ func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merge
 		h.warmed = h.warmed || succeeded
 		h.addTotal(total, openStreams)
 	}
-	if grown || s.Full {
+
+	// Keep the route table small, if it has grown or the meter can hold no more routes.
+	if hasNewRoutes || s.Full {
 		merged = h.b.makeSpace(s.Full)
 	}
 	return total, merged

@@ -26,11 +26,12 @@ func (j *Judge) judgeChanges() Finding {
 			continue
 		}
 		if r.name == traffic.Other {
-			continue // any client decides what is requested there
+			continue // this is the catch-all route, where any client can request anything
 		}
 		suspects = append(suspects, r)
 		keys = append(keys, found.Keys)
 
+		// Keep the worst finding. Of equally bad ones, keep that of the busiest route.
 		busier := worstRoute != nil && r.share > worstRoute.share
 		asBadAndBusier := busier && !worst.worseThan(found)
 		if found.worseThan(worst) || asBadAndBusier {
@@ -43,7 +44,8 @@ func (j *Judge) judgeChanges() Finding {
 		return worst.atMost(Doubt)
 	}
 	if j.mayStillFail() {
-		return worst.atMost(Doubt) // an alarm would end the trial before its rollback is due
+		// A route has only failed so far, which may yet cause a rollback. An alarm would end the trial before that.
+		return worst.atMost(Doubt)
 	}
 
 	// List even the routes that are only suspect, because an operator who overrules the alarm accepts them too.
@@ -72,28 +74,28 @@ func (j *Judge) mayStillFail() bool {
 	return false
 }
 
-// judgeRejections reports Degraded if the route r has only rejected requests, for so long that the previous binary
-// would have served it several times. A client that adds rejections cannot shorten that time. Less evidence may be a
-// Doubt.
+// judgeRejections judges a route r on which requests are only rejected. It reports Degraded once that has lasted so
+// long that the previous binary would have served the route several times. Less evidence is at most a Doubt.
 func (j *Judge) judgeRejections(r *route) Finding {
-	streak := &r.successes
+	streak := &r.successes // the requests since the last successful response
 	if !streak.rejecting() || r.old.alreadyFailing() {
 		return Finding{}
 	}
 
-	// missed is the number of seconds in which the previous binary would have served the route meanwhile.
-	missed := r.pace * float64(streak.last-max(streak.lastGood, j.firstRequest))
-	needed := float64(limits.MinFailedSeconds)
-	if streak.lastGood > 0 { // the route has worked, so the gap must be too long for chance
-		needed = -math.Log(limits.MaxChance)
+	// Estimate in how many seconds of the streak the previous binary would have served the route. The estimate uses
+	// time rather than a count of rejections, so that a client cannot speed it up.
+	missedSeconds := r.pace * float64(streak.last-max(streak.lastGood, j.firstRequest))
+	neededSeconds := float64(limits.MinFailedSeconds)
+	if streak.lastGood > 0 { // the route has worked with this binary, so the gap must be too long for chance
+		neededSeconds = -math.Log(limits.MaxChance)
 	}
 
-	found := j.judgeRoute(r, "")
-	if found.Verdict >= Degraded && missed >= needed {
+	asFailures := j.judgeRoute(r, "") // the finding of the general rule for consecutive failures
+	if asFailures.Verdict >= Degraded && missedSeconds >= neededSeconds {
 		return Finding{Verdict: Degraded, Text: "rejects all requests"}
 	}
-	if j.rejectionsJustifyDoubt(r, needed) {
-		return found.atMost(Doubt)
+	if j.rejectionsJustifyDoubt(r, neededSeconds) {
+		return asFailures.atMost(Doubt)
 	}
 	return Finding{}
 }
