@@ -103,7 +103,8 @@ func (m *Monitor) compareWithNewer(ctx context.Context, newer []peer.Reply) (war
 // compareWithRestored compares the last member of a rollback with voters, which were restored before it, and has the
 // replicas that differ marked as damaged.
 func (m *Monitor) compareWithRestored(ctx context.Context, voters []peer.Reply) (warning string) {
-	result, err := m.compareIfSupported(ctx, anyVoter)
+	// After an error, the other evidence may still decide, so the error is reported only if nothing else is found.
+	result, checksumErr := m.compareIfSupported(ctx, anyVoter)
 
 	// Restored replicas must agree with each other, even if the operator has accepted that they differ from the newer
 	// version.
@@ -112,7 +113,8 @@ func (m *Monitor) compareWithRestored(ctx context.Context, voters []peer.Reply) 
 		m.markMinority(ctx, voters, result.equal, opponents)
 		return ""
 	}
-	if m.decideByChecksums(result) {
+
+	if m.decideByChecksums(result) { // the checksums have cleared this replica, or its damage is recorded
 		return ""
 	}
 	if m.othersDiffered(ctx) {
@@ -120,13 +122,13 @@ func (m *Monitor) compareWithRestored(ctx context.Context, voters []peer.Reply) 
 		return ""
 	}
 
-	// Only the replay of the log can still show lost writes.
+	// The checksums have decided nothing. Only the replay of the log can still show lost writes.
 	warning = m.compareWithPredecessor(voters)
 	if warning != "" || m.Damaged() != "" {
 		return warning
 	}
-	if err != nil {
-		return m.warnUncompared(err)
+	if checksumErr != nil {
+		return m.warnUncompared(checksumErr)
 	}
 	return ""
 }

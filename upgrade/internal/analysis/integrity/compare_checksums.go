@@ -136,8 +136,9 @@ func (m *Monitor) runsOtherVersion(reply peer.Reply) bool {
 // anyVoter includes every voter in a comparison.
 func anyVoter(peer.Reply) bool { return true }
 
-// compareLastVoter compares this replica's checksum with those of the other voters, which were all upgraded before it.
-// If this replica agrees with none of them, it is marked as damaged.
+// compareLastVoter compares this replica's checksum with those of the other voters, which were all upgraded before it,
+// and has the replicas that differ marked as damaged. It returns a warning if this replica differs from all others, or
+// the comparison fails.
 func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
 	result, err := m.compareWithRetries(ctx, anyVoter)
 	if err != nil {
@@ -147,6 +148,7 @@ func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
 
 	differsFromAll := len(result.different) > 0 && len(result.equal) == 0
 	if !differsFromAll {
+		// If any checksums differ, the majority decides which replicas are damaged.
 		m.markOutvoted(ctx, result)
 		return ""
 	}
@@ -187,8 +189,9 @@ func differsFrom(ids []string) string {
 	return "has computed another state than " + strings.Join(ids, " and ")
 }
 
-// compareWithOldMembers compares this replica's checksum with those of the members on the old binary. It records a
-// finding if this replica differs or the comparison fails, and returns a warning if only another replica differs.
+// compareWithOldMembers compares this replica's checksum with those of the members on the old binary. If the comparison
+// fails, or shows a difference for which the release may be at fault, it records a finding. For any other difference it
+// returns a warning.
 func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	result, err := m.compareWithRetries(ctx, m.runsOtherVersion)
 	if ctx.Err() != nil {
@@ -207,9 +210,10 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 		others := strings.Join(result.different, " and ")
 		return "the state of " + others + " differs from that of the other members, and needs a repair"
 	case len(result.different) > 0:
+		// No old member agrees with this one.
 		m.recordFinding(findingOfDifference(result), unknownEntry)
 	case len(result.changedByRollback) > 0:
-		// A replica that a rollback has changed outvotes no release.
+		// A rollback has changed the only replicas that differ, so they are no evidence against the release.
 		others := strings.Join(result.changedByRollback, " and ")
 		return "its state differs from that of " + others + ", which a rollback has changed"
 	}

@@ -110,31 +110,30 @@ func (m *Monitor) causedDamage() bool {
 }
 
 // recordDamage durably marks the replica as damaged by the running binary, unless it is already marked. from is the
-// number of the first suspect log entry among those that this process has rejected, or unknownEntry. The mark notes
-// whether a snapshot was taken since that entry, and so may contain the damage.
+// number of the first suspect log entry among those that this process has rejected, or unknownEntry.
 func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	// An existing mark stays, unless an operator has accepted it. Even an accepted mark stays during the rollback that
-	// has caused it.
 	if m.damage != nil {
-		sameRollback := m.causedDamage() && m.restored
-		if !m.damage.Accepted || sameRollback {
+		// The existing mark is replaced only if an operator has accepted it, and it is not from the current rollback.
+		fromCurrentRollback := m.causedDamage() && m.restored
+		if !m.damage.Accepted || fromCurrentRollback {
 			return
 		}
 	}
 
-	following := m.following || m.mixed != ""
+	// m.mixed is set if an unfinished upgrade has left this member on its old binary.
+	underUpgradedLeader := m.following || m.mixed != ""
 	m.damage = &damage{
 		Binary:      m.binary,
 		Text:        m.c.Started.Identity.Version + " " + text,
-		Snapshotted: m.observer.Snapshotted(from),
-		Following:   following,
-		Leading:     m.leads && !m.restored && !following,
+		Snapshotted: m.observer.Snapshotted(from), // a snapshot since the suspect entry may contain the damage
+		Following:   underUpgradedLeader,
+		Leading:     m.leads && !m.restored && !underUpgradedLeader,
 		from:        from,
 	}
-	if m.restored {
+	if m.restored { // a rollback has caused the difference, which an operator may have accepted in advance
 		m.damage.Rollback = text
 		m.damage.Accepted = m.accepted
 	}
@@ -155,6 +154,7 @@ func (m *Monitor) notePersisted(err error) {
 	}
 
 	if m.causedDamage() {
+		// The known damage is now in a snapshot, if one was taken since the first suspect log entry.
 		if !m.damage.Snapshotted && m.observer.Snapshotted(m.damage.from) {
 			m.damage.Snapshotted = true
 			m.save()
@@ -162,8 +162,8 @@ func (m *Monitor) notePersisted(err error) {
 		return
 	}
 
-	// This binary has not yet run on all members. No fault is known, but if it is rolled back, the previous binary must
-	// report this snapshot.
+	// If this binary has not yet run on all members (m.unproven), its snapshot is suspect even without known damage:
+	// after a rollback, the previous binary must report it. m.suspect ensures that the file is written only once.
 	if m.damage == nil && m.unproven && !m.suspect {
 		version := m.c.Started.Identity.Version
 		m.suspect = m.write(&damage{

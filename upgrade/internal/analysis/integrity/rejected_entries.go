@@ -51,8 +51,8 @@ func counts(succeeded, failed uint64) traffic.Counts {
 // records a failure if one of them has applied such an entry. It returns how many rejections they could neither confirm
 // nor contradict. The caller holds m.checking.
 func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
-	_, failed := m.observer.Counts()
-	if failed == m.settled {
+	_, rejectedTotal := m.observer.Counts()
+	if rejectedTotal == m.settled {
 		return 0 // every rejection has been checked already
 	}
 
@@ -66,25 +66,25 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	own := m.observer.Rejections()
 	witnesses, lagging := m.rejectionsOfWitnesses(ctx, own.Indexes)
 
-	// Both results are log indexes, or 0: of a rejected entry that a witness has applied, and of one that a witness has
-	// rejected too.
-	diverged, shared := own.Compare(witnesses...)
+	// Each result is the log index of an entry that this member has rejected, or 0 if there is no such entry.
+	appliedByWitness, rejectedByWitness := own.Compare(witnesses...)
 	switch {
-	case diverged > 0:
-		failure := rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(diverged, "other members")}
-		firstSuspect := m.clean + 1
+	case appliedByWitness > 0:
+		failure := rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(appliedByWitness, "other members")}
+		firstSuspect := m.clean + 1 // the first m.clean rejections are known to be harmless
 		m.recordFinding(failure, firstSuspect)
-	case shared > m.shared:
-		// An entry that another member also rejects does not count.
-		m.shared = shared
+	case rejectedByWitness > m.shared:
+		// A witness has rejected a further entry too, so that rejection does not count. m.shared is the last such
+		// entry.
+		m.shared = rejectedByWitness
 	case lagging:
 		// The others have not reached the entry yet, so the next call asks again.
 		return 0
 	default:
-		unwitnessed = failed - m.settled
+		unwitnessed = rejectedTotal - m.settled // the rejections since the last check
 	}
 
-	m.settled = failed
+	m.settled = rejectedTotal
 	return unwitnessed
 }
 
@@ -120,25 +120,25 @@ func rejectedEntry(index uint64, witnesses string) string {
 // It returns nil if the member's present role needs no such comparison.
 func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	m.mu.Lock()
-	following := m.following
-	working := m.working
-	restored := m.restored
+	followsUpgradedLeader := m.following
+	upgradeInProgress := m.working
+	restoredByRollback := m.restored
 	leftOnOldBinary := m.mixed != ""
 	m.mu.Unlock()
 
-	upgraded := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()
-	underTest := working || m.c.Started.OnTrial()
+	judgedAsNewBinary := m.c.Started.Journal.Now().Analysis.ID != "" && m.c.Canary.Judging()
+	inRunOrTrial := upgradeInProgress || m.c.Started.OnTrial()
 	switch {
-	case following, upgraded && underTest:
-		// Any witness counts for an old binary that follows an upgraded leader, and for a new one that is being judged.
+	case followsUpgradedLeader, judgedAsNewBinary && inRunOrTrial:
+		// Witnesses of any version count.
 		return m.askWitnesses(ctx, peer.Question{})
 
-	case restored:
+	case restoredByRollback:
 		// Only newer members count, because members with the same old binary would reject the same entries.
 		return m.onOtherVersion(m.askWitnesses(ctx, peer.Question{}))
 
 	case leftOnOldBinary:
-		// The same holds after an unfinished upgrade, but only while a newer member leads, and so writes the entries.
+		// Only newer members count here too, and only while one of them leads, and so writes the entries.
 		newer := m.onOtherVersion(m.askWitnesses(ctx, peer.Question{}))
 		if slices.ContainsFunc(newer, func(r peer.Reply) bool { return r.Member.Leader }) {
 			return newer

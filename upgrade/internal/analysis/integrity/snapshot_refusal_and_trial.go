@@ -58,24 +58,27 @@ func (m *Monitor) observeRun(v *decide.View) {
 	started := m.c.Started
 	unproven := m.isUnproven(v)
 	mixed := m.updateMixed(v)
-	ownRollback := started.Journal.Now().Rollback.Run == v.Run.Chain()
-	restoredByRun := comparesAfterRollback(started) && ownRollback && v.Run.Status != tracking.Finished
+
+	// A rollback may have restored the running binary: either the current, unfinished run, or a local one without a
+	// run.
+	runHasRolledBack := started.Journal.Now().Rollback.Run == v.Run.Chain()
+	restoredByRun := comparesAfterRollback(started) && runHasRolledBack && v.Run.Status != tracking.Finished
 	restoredLocally := v.ComparesAfterLocalRollback(started.PutBackFrom)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	m.unproven = unproven
+	m.unproven = unproven // the running binary has not yet run on all members
 	if !unproven {
 		m.clearSuspicion()
 	}
 
-	// A restored binary is unchecked until its replica has been compared, which in a run is part of its trial.
+	// A restored binary is unchecked until its replica has been compared with the others.
 	m.restored = restoredByRun || restoredLocally
 	if restoredLocally {
-		m.unchecked = !m.verifying.ended()
+		m.unchecked = !m.verifying.ended() // the comparison runs in the background
 	} else {
-		m.unchecked = restoredByRun && v.Local.OnTrial
+		m.unchecked = restoredByRun && v.Local.OnTrial // the comparison is part of the trial
 	}
 
 	m.noteMixed(mixed, &v.Run)
@@ -114,33 +117,33 @@ func (m *Monitor) isUnproven(v *decide.View) bool {
 }
 
 // updateMixed returns the unfinished upgrade that has left this member on its old binary, or the zero value if there is
-// none. It keeps that role in the journal for the next process.
+// none. It also stores that upgrade in the journal, for the next process.
 func (m *Monitor) updateMixed(v *decide.View) journal.Mixed {
 	store := m.c.Started.Journal
 	running := archive.Digest(v.Local.Digest)
 	stored := store.Now().Mixed
-	hasFollowed := stored.Followed && stored.Old == running
+	hasFollowedUpgradedLeader := stored.Followed && stored.Old == running
 
-	role := stored
+	updated := stored
 	switch {
-	case v.FollowsRelease():
-		role = journal.Mixed{Run: v.Run.Chain(), Old: running, Followed: true}
+	case v.FollowsRelease(): // this old binary follows an upgraded leader, or is about to
+		updated = journal.Mixed{Run: v.Run.Chain(), Old: running, Followed: true}
 	case v.Run.Status == tracking.Finished:
-		role = journal.Mixed{}
-	case v.LeftOnOldVersion() && !hasFollowed: // do not forget that the member has followed an upgraded leader
-		role = journal.Mixed{Run: v.Run.Chain(), Old: running}
+		updated = journal.Mixed{}
+	case v.LeftOnOldVersion() && !hasFollowedUpgradedLeader: // an entry with Followed must not be overwritten
+		updated = journal.Mixed{Run: v.Run.Chain(), Old: running}
 	}
 
-	if role != stored {
-		if err := store.Note(func(j *journal.Journal) { j.Mixed = role }); err != nil {
+	if updated != stored {
+		if err := store.Note(func(j *journal.Journal) { j.Mixed = updated }); err != nil {
 			m.c.Log.Warn("cannot record in the journal that the versions differ", "error", err)
 		}
 	}
 
-	if role.Old != running { // the role was that of another binary
+	if updated.Old != running { // the entry is empty, or is about another binary
 		return journal.Mixed{}
 	}
-	return role
+	return updated
 }
 
 // postponeSnapshots refuses the replica's snapshots, for at most limits.MaxSnapshotDelay, while one could make a wrong

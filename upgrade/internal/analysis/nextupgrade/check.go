@@ -83,9 +83,9 @@ func New(c Config) *Check {
 // skipped reports whether the settings of the running binary skip this check.
 func (k *Check) skipped() bool { return slices.Contains(k.c.Machine.Skip, precheck.NextUpgrade) }
 
-// Result returns which preconditions for further upgrades the running binary meets, such as a usable release feed and
-// keys. The result is stored in the journal. The binary of the release next is then rolled back only for a
-// precondition that the running binary has met. skip lists the checks that the run skips.
+// Result returns which preconditions (aspects) for further upgrades the running binary meets, such as a usable release
+// feed and keys. The caller stores the result in the journal, and the new binary is then rolled back only for an aspect
+// that is listed as passed. next is the release to be installed, and skip lists the checks that the run skips.
 func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor {
 	address, _ := k.c.Feed()
 	result := journal.Predecessor{
@@ -94,11 +94,11 @@ func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor 
 		FeedBuiltIn: k.c.FeedBuiltIn,
 	}
 
-	verified := k.currentCopy()
-	if verified != nil {
+	verifiedFeed := k.currentCopy()
+	if verifiedFeed != nil {
 		result.FeedDir = k.c.FeedDir
-		result.FeedSum = archive.DigestOf(verified.File)
-		result.Signers = k.newerSigners(verified, next)
+		result.FeedSum = archive.DigestOf(verifiedFeed.File)
+		result.Signers = k.newerSigners(verifiedFeed, next)
 	}
 
 	if slices.Contains(skip, precheck.NextUpgrade) {
@@ -111,7 +111,7 @@ func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor 
 	if address != "" && !k.c.FeedFromEnv {
 		result.Passed = append(result.Passed, aspectFeed)
 	}
-	if verified != nil {
+	if verifiedFeed != nil { // the running binary's keys have verified it
 		result.Passed = append(result.Passed, aspectKeys)
 	}
 	if !slices.Contains(skip, precheck.Restarts) {
@@ -168,21 +168,22 @@ func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Sett
 		return companionsFault
 	}
 
-	verified := k.currentCopy()
-	keys := parseKeys(next.Keys)
-	if verified == nil || len(keys) == 0 {
+	// The new binary's keys are tested against the copy of the feed that this process has verified.
+	verifiedFeed := k.currentCopy()
+	nextKeys := parseKeys(next.Keys)
+	if verifiedFeed == nil || len(nextKeys) == 0 {
 		return ""
 	}
-	keysFault := k.keysFault(verified.File, keys, k.newerSigners(verified, rel))
+	keysFault := k.keysFault(verifiedFeed.File, nextKeys, k.newerSigners(verifiedFeed, rel))
 	if keysFault == "" {
 		return ""
 	}
 
-	// The application may set keys after the probe has answered. Trust the probe only if probing the running binary
-	// yields the keys that it really uses.
+	// The fault may be a false alarm, because the application may set keys after a probe has answered. To rule that
+	// out, probe the running binary too, and compare its answer with the keys that it really uses.
 	started := k.c.Started
-	own, err := guard.AskAsServer(ctx, started.Start, started.Program.Path, k.c.ProbeTimeout)
-	if err != nil || !slices.Equal(parseKeys(own.Keys), k.keys()) {
+	ownProbe, err := guard.AskAsServer(ctx, started.Start, started.Program.Path, k.c.ProbeTimeout)
+	if err != nil || !slices.Equal(parseKeys(ownProbe.Keys), k.keys()) {
 		return ""
 	}
 	return keysFault

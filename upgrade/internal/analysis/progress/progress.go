@@ -108,7 +108,8 @@ func (p *Checker) detectStall(ctx context.Context) (stall, inconclusive error) {
 // Observe periodically checks, during a run, whether this follower has stopped applying the log. Only the control loop
 // calls it.
 func (p *Checker) Observe(ctx context.Context, v *decide.View) {
-	// A stalled member keeps polling until a pending rollback has begun, since it may get no nudge for that.
+	// A queued rollback counts as part of the run: a stalled member may not be notified when that rollback begins, so
+	// it has to keep polling.
 	inRun := decide.UnderWay(&v.Run) || v.Run.GoesBack()
 	if !inRun || !isFollower(v) {
 		p.reset()

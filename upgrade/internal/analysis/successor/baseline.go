@@ -110,14 +110,15 @@ func (m *Monitor) Question(v decide.View, transfer bool) peer.Question {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	// If this member runs a release that has not reached all members, its traffic proves nothing. Send the baseline of
-	// the last leadership transfer instead.
+	// If this member runs a release that has not reached all members, its own traffic proves nothing. Send the baseline
+	// of the last leadership transfer instead, which m.unfinished holds.
 	unproven := m.trial != nil && !m.trial.finished
 	if unproven && m.unfinished.Baseline != nil {
 		current.Baseline = m.unfinished.Baseline
 		current.Before = m.unfinished.Before
 	}
 
+	// Questions carry m.sent, which is refreshed periodically, and a final time when the transfer is announced.
 	if m.dueToSend(current, transfer) {
 		m.final = transfer
 		m.replaceSent(&v, current)
@@ -189,7 +190,7 @@ func (m *Monitor) Answer(question peer.Question) {
 		m.transferAt = time.Now()
 	}
 
-	// Without a trial, begin applies these later.
+	// Apply the stored baseline and transfer to the trial. If there is no trial yet, it applies them when it begins.
 	if m.trial != nil && m.trial.takesBaseline() {
 		m.applyReceived()
 	}

@@ -41,9 +41,8 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 	}
 }
 
-// guardOwnTrial covers the ordinary trial that follows a restart with a new binary: if this member is elected meanwhile
-// and hangs, it steps down. When the ordinary trial is over, guardOwnTrial starts the leader's trial and returns. The
-// control loop might start that too late, since it may not read the record again before an election.
+// guardOwnTrial polls during the ordinary trial that follows a restart with a new binary: if this member is elected
+// meanwhile and hangs, it steps down. Once the binary is accepted, guardOwnTrial starts the leader's trial and returns.
 func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	started := m.c.Started
 	if m.c.InFleet || !started.OnTrial() || started.Journal.Now().IsRollback() {
@@ -59,7 +58,8 @@ func (m *Monitor) guardOwnTrial(ctx context.Context) {
 
 		select {
 		case <-started.Trial.Over:
-			if started.OnTrial() { // the process is about to exit
+			// If the trial has ended without a result, the process is about to exit.
+			if started.OnTrial() {
 				return
 			}
 		case <-ctx.Done():
@@ -67,6 +67,8 @@ func (m *Monitor) guardOwnTrial(ctx context.Context) {
 		}
 	}
 
+	// Start the leader's trial from the facts saved in m.upcoming. The control loop might start it too late, since it
+	// may not read the record again before an election.
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.trial == nil && m.upcoming.run != "" && started.Observed() {
@@ -81,7 +83,7 @@ func (m *Monitor) guardOwnTrial(ctx context.Context) {
 }
 
 // pollOnTrial transfers leadership to a voter with the old binary, if this member leads but does not apply the log.
-// failed reports that it hangs although it had already caught up.
+// failed reports that this hang counts against the binary.
 func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) (failed bool) {
 	members, err := m.members(ctx)
 	if err != nil {
@@ -97,7 +99,7 @@ func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) (failed bool)
 	m.mu.Lock()
 	upcoming := m.upcoming
 	m.mu.Unlock()
-	if !poller.hangs || upcoming.exempt {
+	if !poller.hangs || upcoming.exempt { // a run without a leader's trial is exempt from this check
 		return false
 	}
 
@@ -116,5 +118,7 @@ func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) (failed bool)
 		m.c.Log.Error("cannot give up leadership, rolling back to the previous binary", "error", err)
 		m.c.Started.Reject(journal.CauseOther.Failure("%s", why))
 	}
+
+	// If the binary has been healthy before, the hang is a failure rather than a slow start.
 	return upcoming.caughtUp
 }

@@ -83,18 +83,19 @@ func (m *Monitor) beginWatch(chain string, restored bool) {
 		alarmOnly: true,
 	}
 
-	stored := m.c.Started.Journal.Now().OldLeader
+	oldLeader := m.c.Started.Journal.Now().OldLeader // the old leader's traffic baseline
 	if restored {
-		// Only a baseline from this rollback counts, and the leader may still send one.
-		if stored.Run == chain {
-			m.trial.setBaseline(stored, m.c.Meter)
+		// After a rollback, only a baseline from that rollback counts.
+		if oldLeader.Run == chain {
+			m.trial.setBaseline(oldLeader, m.c.Meter)
 		}
-		m.applyReceived()
+		m.applyReceived() // the leader may have sent one that is not in the journal yet
 	} else {
-		// The upgrade has not finished, so the next run needs this baseline too.
-		m.trial.setBaseline(stored, m.c.Meter)
+		m.trial.setBaseline(oldLeader, m.c.Meter)
+
+		// An upgrade is watched because it has not finished, so keep the baseline for the next run too.
 		if m.unfinished.Baseline == nil {
-			m.unfinished = stored
+			m.unfinished = oldLeader
 		}
 	}
 	wait.Signal(m.wakeup)

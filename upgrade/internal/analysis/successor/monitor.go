@@ -164,10 +164,11 @@ func (m *Monitor) blame() {
 func (m *Monitor) Observe(v *decide.View) {
 	v.Local.UnknownExits = m.c.Started.Journal.Now().Bake.RunOfUnknownExits()
 	if v.Local.Standing.Damaged != "" {
+		// Wake the goroutine that transfers leadership away from a damaged member.
 		wait.Signal(m.damage)
 	}
 
-	// The leader of a rollback takes its baseline now, since an election may come before any question.
+	// The leader of a rollback stores its traffic baseline now, since it may lose an election before it sends one.
 	if v.Run.Kind == tracking.KindRollback && v.Leads() && electsLeaders(v) {
 		const transfer = false
 		m.Question(*v, transfer) // building the question stores the baseline
@@ -176,19 +177,20 @@ func (m *Monitor) Observe(v *decide.View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
+	// Save the facts that are needed outside the control loop.
 	m.upgraded = decide.AnalyzesCanaries(&v.Run) && electsLeaders(v) && hasFinishedTurn(v)
 	m.coordinator = v.Run.Leader
 	if v.Run.Status == tracking.Finished {
-		m.unfinished = journal.LeaderBaseline{}
+		m.unfinished = journal.LeaderBaseline{} // this baseline is kept only until a run finishes
 	}
-	if v.Local.OnTrial {
+	if v.Local.OnTrial { // the binary is still in its ordinary trial, which precedes the leader's trial
 		m.updateUpcoming(v)
 	}
 
 	if m.trialDue(v) {
 		m.begin(v.Run.ID, v.Run.Chain())
 	}
-	m.updateWatch(v)
+	m.updateWatch(v) // a watch is a trial that only checks for total failure
 	m.storeRollbackBar(&v.Run)
 	if m.trial == nil {
 		return
@@ -246,9 +248,12 @@ func (m *Monitor) followRun(v *decide.View) {
 
 	switch {
 	case trial.watch:
+		// A watch only checks for total failure. It is skipped if its own run has no leader's trial.
 		trial.skipped = run.Chain() == trial.chain && !decide.HasLeaderTrial(run)
 
 	case run.ID == trial.run && run.Status == tracking.Working:
+		// The trial's own run is in progress. If the operator has turned the trial off, a failure only raises the
+		// alarm.
 		trial.skipped = !decide.HasLeaderTrial(run)
 		if trial.skipped {
 			trial.alarmOnly = true
@@ -256,20 +261,20 @@ func (m *Monitor) followRun(v *decide.View) {
 		trial.applyRules(&run.Rules)
 
 	case decide.Continues(*run, trial.chain):
-		// A retry or a rollback has followed. The trial goes on, since this member may still be elected before it
-		// rolls back. The binary is not blamed after exits of unknown cause, which may have been intended.
+		// A retry or a rollback has followed the trial's run. The trial goes on, since this member may still be elected
+		// before it rolls back.
 		failedAsLeader := run.ID == decide.LeaderRollback(trial.run)
-		if failedAsLeader && !v.HadUnknownExits(trial.run) {
+		if failedAsLeader && !v.HadUnknownExits(trial.run) { // exits of unknown cause may have been intended
 			m.blame()
 		}
 
 	case trial.inRun():
-		// The run has ended, and the trial has not noticed yet.
+		// None of these runs is active any more, but the trial has yet to record the end of its run.
 		m.noteEndOfRun()
 	}
 
 	if !trial.inRun() && run.Status == tracking.Finished {
-		trial.finished = true
+		trial.finished = true // all members are upgraded
 	}
 }
 
@@ -392,7 +397,9 @@ func (m *Monitor) Report(standing *tracking.Standing) {
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.upgraded || state.Phase == journal.PhaseReturning { // it has no new binary to keep
+
+	// A rollback is of interest only after this member's turn in a run in progress, and only if it has not yet begun.
+	if !m.upgraded || state.Phase == journal.PhaseReturning {
 		return
 	}
 
@@ -403,7 +410,8 @@ func (m *Monitor) Report(standing *tracking.Standing) {
 	case obstacle == reversal.Migrated:
 		standing.NoRollback = state.Target().OldVersion + " cannot read the data any more"
 	default:
-		noted := cmp.Or(state.Bake.NoRollback, state.Bake.Barred)
-		standing.NoRollback = fmt.Sprintf("%.200s", noted)
+		// The journal may hold the application's veto, or a permanent obstacle. Usually both are "".
+		recordedReason := cmp.Or(state.Bake.NoRollback, state.Bake.Barred)
+		standing.NoRollback = fmt.Sprintf("%.200s", recordedReason)
 	}
 }

@@ -87,9 +87,9 @@ func (m *Monitor) poll(ctx context.Context, trial *trial, poller *poller) (delay
 		m.fetchBaseline(ctx, trial, members)
 	}
 
-	result, current := m.observeAndEvaluate(ctx, trial, poller, members, leads)
-	if !current {
-		return 0 // Run continues at once with the trial that has replaced this one, if any
+	result, stillCurrent := m.observeAndEvaluate(ctx, trial, poller, members, leads)
+	if !stillCurrent {
+		return 0 // the control loop has ended or replaced the trial, so the caller continues at once
 	}
 	m.announce(result, poller)
 
@@ -97,11 +97,12 @@ func (m *Monitor) poll(ctx context.Context, trial *trial, poller *poller) (delay
 		m.fail(ctx, trial, result.failure, members, poller.hangs)
 		return time.Second
 	}
-	if result.yields {
+	if result.yields { // leadership returns to an old voter, but the run does not fail
 		m.yield(ctx, trial, members, poller.hangs)
 		return time.Second
 	}
 
+	// Poll at the regular rate only during a run, or if this round has news for the control loop.
 	rollingBack := trial.restored && m.c.LastRun().Status == tracking.Working
 	if result.inRun || result.changed || rollingBack {
 		return pollPeriod(members)
@@ -158,12 +159,14 @@ func (m *Monitor) evaluate(leader cluster.Member, hangs bool) pollResult {
 		result.degradedRoute = trial.finding.Route
 	}
 
-	// Yield only once the control loop has had time to report the verdict.
-	alarmed := trial.leads && degraded && !trial.overruled
-	result.yields = alarmed && !result.changed && trial.mustYield(hangs)
+	leadsUnderAlarm := trial.leads && degraded && !trial.overruled // an operator can overrule the alarm
 
-	// After its run, the trial lasts as long as the observation, or as this member leads under an alarm.
-	if trial.afterRun() && !m.c.Started.Observed() && !alarmed {
+	// Yield leadership only if the verdict is unchanged since the last poll, so that the control loop has had time to
+	// report it.
+	result.yields = leadsUnderAlarm && !result.changed && trial.mustYield(hangs)
+
+	// After its run, the trial ends with the observation, unless this member leads under an alarm.
+	if trial.afterRun() && !m.c.Started.Observed() && !leadsUnderAlarm {
 		m.end()
 		result.changed = true
 	}

@@ -13,9 +13,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// fail records that this binary has failed as the leader, and transfers leadership to a voter with the old binary.
-// hangs reports that it does not apply the log.
+// fail handles a failure of this binary as the leader. Normally it records the failure, and transfers leadership to a
+// voter with the old binary. If the release cannot be rolled back, it only raises the alarm. hangs reports that this
+// member does not apply the log.
 func (m *Monitor) fail(ctx context.Context, trial *trial, why string, members []cluster.Member, hangs bool) {
+	// diverged means that an old voter has rejected a log entry that this member has applied.
 	successors, diverged := m.oldVoters(ctx, members, peer.Question{})
 	barred := m.rollbackBarred(ctx)
 	if ctx.Err() != nil {
@@ -38,9 +40,8 @@ func (m *Monitor) fail(ctx context.Context, trial *trial, why string, members []
 	}
 }
 
-// recordFailureOnce records and logs that the binary has failed trial because of why. Every poll reports the failure
-// again until leadership is transferred, so isNew is true only for the call that has recorded it. stepsDown reports
-// that the member must give up leadership.
+// recordFailureOnce records and logs why the binary has failed trial. Every poll calls it again until leadership is
+// transferred, and isNew is true only for the first call. stepsDown reports that the member must give up leadership.
 func (m *Monitor) recordFailureOnce(trial *trial, why string, irreversible bool) (isNew, stepsDown bool) {
 	m.mu.Lock()
 	isNew = m.trial == trial && trial.failure == "" && !trial.alarmOnly
@@ -50,10 +51,10 @@ func (m *Monitor) recordFailureOnce(trial *trial, why string, irreversible bool)
 			trial.alarmOnly = true
 			trial.finding = trial.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
 		} else {
-			m.recordFailure(why)
+			m.recordFailure(why) // sets trial.failure
 		}
 	}
-	stepsDown = trial.failure != ""
+	stepsDown = trial.failure != "" // a failure that only raises the alarm leaves this empty
 	route := trial.finding.Route
 	m.mu.Unlock()
 

@@ -38,6 +38,7 @@ func (m *Monitor) observeTerm(ctx context.Context, trial *trial, members []clust
 	hasVerdict := trial.finding.Verdict >= rule.Degraded || trial.failure != ""
 	m.mu.Unlock()
 
+	// A leader that is already found degraded or failed is not excused by a warm-up.
 	wasWarming := updated.warming
 	updated.warming = !hasVerdict && m.warmsUp(ctx, &updated, warmUpLimit)
 
@@ -45,7 +46,7 @@ func (m *Monitor) observeTerm(ctx context.Context, trial *trial, members []clust
 	case updated.warming:
 		m.excuseWarmUp(ctx, &updated, members)
 	case wasWarming:
-		// The warm-up is over, so the suspension of canary analysis ends at once.
+		// The warm-up is over. Shorten the suspension of canary analysis on all members, so that it ends at once.
 		m.excuseAll(ctx, members, time.Nanosecond)
 	case finished:
 		// The run has upgraded all members, so the followers are no longer asked.
@@ -102,14 +103,16 @@ func (t *trial) updateOutage(hangs bool) {
 		return
 	}
 
-	ownOutage := t.ownOutage()
-	ownClientsFail := ownOutage == rule.Degraded && t.finding.Verdict == rule.Degraded
+	clientOutage := t.ownOutage()
+	ownClientsFail := clientOutage == rule.Degraded && t.finding.Verdict == rule.Degraded
 
 	// If the followers fail, and the leader's own clients begin to fail too, wait a while for its own verdict.
-	awaitsOwnVerdict := ownOutage == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
+	awaitsOwnVerdict := clientOutage == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
 
+	// Once the run has upgraded all members (t.finished), no voter with the old binary is left to lead instead.
 	switch {
 	case hangs && t.alarmOnly && !t.finished:
+		// The hang only raises the alarm and does not fail the trial, so it has to count as an outage.
 		t.outage = whyHangs
 		t.led = 0
 	case ownClientsFail && !t.finished:
@@ -125,23 +128,25 @@ func (t *trial) updateOutage(hangs bool) {
 }
 
 // warmsUp reports whether the leader declares that it is not serving yet, through its Ready hook or by calling
-// StillStarting. Neither counts for longer than limit. warmsUp also notes in term that the hook has failed.
+// StillStarting. It sets term.wasUnready if the hook fails.
 func (m *Monitor) warmsUp(ctx context.Context, term *term, limit time.Duration) bool {
 	state := m.c.Started.Journal.Now()
-	age := time.Since(term.began)
-	longestWarmUp := max(state.ConfirmTimeout(), limits.MaxTrafficWait)
-	if age >= longestWarmUp || age >= limit {
+
+	// No warm-up lasts longer than the time allowed for a start, or than the caller's limit.
+	termAge := time.Since(term.began)
+	allowedForStart := max(state.ConfirmTimeout(), limits.MaxTrafficWait)
+	if termAge >= allowedForStart || termAge >= limit {
 		return false
 	}
 
-	// The election precedes the poll that has noticed it.
+	// term.began is the time of the poll that noticed the election, which may have been up to one poll earlier.
 	earliestElection := term.began.Add(-pollAfterRun)
 	stillStarting := m.c.Started.Trial.StartingSince(earliestElection)
 
-	// A failing Ready hook alone counts for a minute after the election.
+	// The Ready hook counts only if the previous binary was ready.
 	if state.Bake.WasReady && m.c.Unready(ctx) {
 		term.wasUnready = true
-		return stillStarting || age < limits.MaxTrafficWait
+		return stillStarting || termAge < limits.MaxTrafficWait // the hook alone is excused only for that long
 	}
 
 	// If the Ready hook has failed in this term and passes now, the warm-up is over, in spite of StillStarting.
@@ -156,7 +161,8 @@ func (m *Monitor) excuseAll(ctx context.Context, members []cluster.Member, d tim
 	m.c.Peers.Question(ctx, members, peer.Question{WarmUp: d})
 }
 
-// askFollowers returns the worst outage that a quarter of the other healthy voters have with this release.
+// askFollowers asks the other voters about their outages, and returns the worst verdict that at least a quarter of them
+// have reached.
 func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) rule.Verdict {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
@@ -173,8 +179,8 @@ func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) ru
 		return rule.Fine
 	}
 
-	// Worse verdicts sort last, so take the first of the last quarter.
+	// Sort from best to worst. All verdicts in the last quarter are then at least as bad as the first of them.
 	slices.Sort(outages)
-	lastQuarter := len(outages) * (limits.FailingFollowersOneIn - 1) / limits.FailingFollowersOneIn
-	return outages[lastQuarter]
+	startOfLastQuarter := len(outages) * (limits.FailingFollowersOneIn - 1) / limits.FailingFollowersOneIn
+	return outages[startOfLastQuarter]
 }

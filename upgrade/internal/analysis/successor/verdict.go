@@ -163,6 +163,7 @@ func (t *trial) outranksAnalysis(v *decide.View) bool {
 		return leaderRank > memberRank
 	}
 
-	// During an alarm the trial wins a tie, because only a pass as the leader ends the alarm of a leader.
+	// The leader's trial wins a tie during an alarm, because only a pass as the leader ends the alarm of a leader. It
+	// also wins if an operator has overruled the alarm.
 	return decide.Alarmed(&v.Run, v.Local.Version) || t.overruled
 }

@@ -133,16 +133,17 @@ func (s *Set) InstalledDigest(ctx context.Context) (archive.Digest, error) {
 	info := binfile.Info(installed)
 	stamp := binfile.StampOf(info).Settled(time.Now())
 
-	// Two digests are cached: that of the running binary, and that of the last other file at its path.
+	// s.foreign and s.foreignDigest cache the last file at this path that was not the running binary.
 	s.mu.Lock()
 	cachedFile := s.foreign
 	cachedDigest := s.foreignDigest
 	s.mu.Unlock()
+
 	if stamp.File(binfile.Info(running)) {
-		return running.Digest(ctx)
+		return running.Digest(ctx) // the running binary is installed, and caches its own digest
 	}
 	if cachedFile.Untouched(info) {
-		return cachedDigest, nil
+		return cachedDigest, nil // the cached file is still installed
 	}
 
 	digest, err := installed.Digest(ctx)

@@ -233,47 +233,49 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 	if i < 0 {
 		return nil
 	}
-	kept := all[i]
+	wanted := all[i]
 
-	current := s.started.Journal.Now().Target()
-	if current != nil && current.New != running {
-		current = nil // it is the target of another binary
+	// A rollback target leads from the binary New back to the previous binary Old.
+	currentTarget := s.started.Journal.Now().Target()
+	if currentTarget != nil && currentTarget.New != running {
+		currentTarget = nil // it does not apply to the running binary
 	}
-	if current != nil && current.OldVersion == version && !kept.Is(current.Old) {
-		return nil // the previous binary is another build of that version
+	if currentTarget != nil && currentTarget.OldVersion == version && !wanted.Is(currentTarget.Old) {
+		return nil // the previous binary is already that version, although another build of it
 	}
 
-	return s.whileIdle(func() error { return s.recall(ctx, kept, current, running) })
+	return s.whileIdle(func() error { return s.recall(ctx, wanted, currentTarget, running) })
 }
 
-// recall makes the binary kept, which is stored under a versioned name, the previous binary and the rollback target.
-// running is the digest of the running binary, and current is its rollback target so far, or nil. The caller must have
-// exclusive access to the binaries.
-func (s *Set) recall(ctx context.Context, kept binfile.Version, current *journal.RollbackTarget,
+// recall makes wanted, a binary that is stored under a versioned name, the previous binary and the rollback target.
+// running is the digest of the running binary. current is the rollback target so far, whose field Old is the digest of
+// the previous binary, or nil. The caller must have exclusive access to the binaries.
+func (s *Set) recall(ctx context.Context, wanted binfile.Version, current *journal.RollbackTarget,
 	running archive.Digest) error {
-	// If kept is the previous binary already, only its versioned name is removed. Its digest need not be verified until
-	// a rollback reads the file.
-	if current != nil && kept.Is(current.Old) && s.isPrevious(kept) {
-		return swap.RecallVersion(s.files, ctx, kept)
+	// If wanted is the previous binary already, only its versioned name is removed. Its digest need not be verified
+	// until a rollback reads the file.
+	if current != nil && wanted.Is(current.Old) && s.isPrevious(wanted) {
+		return swap.RecallVersion(s.files, ctx, wanted)
 	}
 
-	digest, err := swap.DigestOfVersion(s.files, ctx, kept)
+	wantedDigest, err := swap.DigestOfVersion(s.files, ctx, wanted)
 	if err != nil {
 		return err
 	}
-	if current != nil && current.Old == digest { // it is the target already, or a call was interrupted
-		return swap.RecallVersion(s.files, ctx, kept)
+	if current != nil && current.Old == wantedDigest {
+		// The journal names this binary already, perhaps after an interrupted call, so only the file has to move.
+		return swap.RecallVersion(s.files, ctx, wanted)
 	}
 
 	target := journal.RollbackTarget{
-		Old:        digest,
-		OldVersion: kept.Name,
+		Old:        wantedDigest,
+		OldVersion: wanted.Name,
 		New:        running,
 		NewVersion: s.started.Identity.Version,
 	}
 	if current != nil {
 		target.Run = current.Run
-		target.Shut = current.Shut
+		target.Shut = current.Shut // a ban on rolling back stays in force
 
 		// The previous binary is about to be overwritten, so it needs a name of its own.
 		displaced := binfile.VersionOf(current.OldVersion, current.Old)
@@ -282,11 +284,11 @@ func (s *Set) recall(ctx context.Context, kept binfile.Version, current *journal
 		}
 	}
 
-	// Update the journal first: after a crash, the next call still finds the kept file and finishes the job.
+	// Update the journal first: after a crash, the next call still finds the versioned file and finishes the job.
 	if err := s.setTarget(target); err != nil {
 		return err
 	}
-	return swap.RecallVersion(s.files, ctx, kept)
+	return swap.RecallVersion(s.files, ctx, wanted)
 }
 
 // isPrevious reports whether the kept version v is a hard link to the previous binary.

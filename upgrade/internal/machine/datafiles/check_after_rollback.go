@@ -67,15 +67,16 @@ func (n note) showsTrial(version string) bool {
 // reviewData checks the data if the version other may have changed it, and returns the state that replaces stored.
 // afterTrial is set if other has just failed its trial.
 func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (note, error) {
-	// A copy from before the other version ran may still await a decision.
+	// A copy from before the other version ran may still await the decision whether to restore it.
 	latest, found := l.latest(s.Version)
-	needsConsent := latest.path == stored.Unjudged // it is too old to restore without asking the operator
-	undecided := latest.infix == copyInfix || needsConsent
+	needsConsent := latest.path == stored.Unjudged         // it is too old to restore without asking the operator
+	undecided := latest.infix == copyInfix || needsConsent // a decision would have removed or renamed it
 	if found && undecided {
 		mayRestore := afterTrial && !needsConsent
 		return s.keepOrRestore(l, latest, other, mayRestore)
 	}
 
+	// No copy awaits a decision. Drop the state of the trial, and any outcome that is meant for another version.
 	next := stored.afterTrial()
 	next.Unjudged = ""
 	if next.Outcome.For != s.Version {
@@ -85,20 +86,21 @@ func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (
 		return next, nil
 	}
 
+	// The other version has failed its trial, and there is no copy from that trial to compare the data with.
 	var err error
 	uncopied := s.NoCopy || stored.Uncopied
 	next.Outcome, err = s.checkWithoutCopy(l, next.Outcome, latest, other, uncopied)
 	return next, err
 }
 
-// checkWithoutCopy checks the data after the version other has failed a trial for which there is no copy. It returns
-// the outcome that replaces recorded. older is an earlier copy, if any. uncopied is set if the trial knowingly ran
-// without a copy.
+// checkWithoutCopy checks the data after the version other has failed a trial for which there is no copy. recorded is
+// the outcome of an earlier check, or zero, and the result replaces it. older is an earlier copy, if any. uncopied is
+// set if the trial knowingly ran without a copy.
 func (s *Set) checkWithoutCopy(
 	l layout, recorded outcome, older keptCopy, other string, uncopied bool,
 ) (outcome, error) {
 	result, err := s.judge(l, "")
-	if result.bad != nil && recorded.Unreadable { // an earlier start has decided to proceed
+	if result.bad != nil && recorded.Unreadable { // an earlier start has already decided to use the unreadable data
 		return recorded, nil
 	}
 	if why := cmp.Or(err, result.bad); why != nil {
@@ -108,6 +110,7 @@ func (s *Set) checkWithoutCopy(
 	firstCheck := recorded == outcome{}
 	switch {
 	case firstCheck && !uncopied && !exists(l.path):
+		// The copy was not skipped. It is missing because there is no data to copy.
 		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
 
 	case firstCheck || uncopied:
@@ -124,12 +127,13 @@ func (s *Set) checkWithoutCopy(
 	return recorded, nil
 }
 
-// refuseWithoutCopy refuses to start on the data that the version other has used, because of why. The remedy depends on
-// the outcome recorded so far, and on whether there is an older copy.
+// refuseWithoutCopy returns the error that refuses a start on the data that the version other has used. why is the
+// cause. The remedy depends on recorded, the outcome so far, and on whether there is an older copy.
 func (s *Set) refuseWithoutCopy(l layout, recorded outcome, older keptCopy, other string, why error) error {
+	// If the data is itself a restored copy, the data that it replaced is at recorded.Path.
 	wasRestored := recorded.State == tracking.DataReplaced
 	switch {
-	case wasRestored && recorded.By != "":
+	case wasRestored && recorded.By != "": // an operator has rolled back from the version recorded.By
 		remedy := "they are a copy that was restored; to return to the data of " + recorded.By + " in " +
 			recorded.Path + ": upgrade put-back --restore-data --to " + recorded.By
 		return l.refuse(note{Outcome: recorded}, why, remedy)
@@ -140,6 +144,7 @@ func (s *Set) refuseWithoutCopy(l layout, recorded outcome, older keptCopy, othe
 		return l.refuse(note{Outcome: recorded}, why, remedy)
 
 	case older.path != "":
+		// Unjudged marks the copy as one that is restored only with the operator's consent.
 		state := note{Outcome: l.unchecked(s.Version, other, older.path), Unjudged: older.path}
 		return l.refuseWithCopy(state, why)
 	}

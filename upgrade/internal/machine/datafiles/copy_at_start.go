@@ -34,8 +34,8 @@ var ErrNoCopy = errors.New("the data could not be copied")
 func (s *Set) Prepare(start Start) error {
 	onTrial := start.UpgradedFrom != ""
 	s.trial.Store(onTrial)
-	s.rebuilt.Store(start.UpgradedFrom == s.Version)
-	announced := s.loadLocation(start.Program)
+	s.rebuilt.Store(start.UpgradedFrom == s.Version) // the previous binary is another build of this version
+	locationRecorded := s.loadLocation(start.Program)
 	if start.Beside { // another process is using the data
 		return nil
 	}
@@ -47,7 +47,7 @@ func (s *Set) Prepare(start Start) error {
 		return err
 	}
 
-	if !announced && s.hasCopiesToLocate(l, onTrial) {
+	if !locationRecorded && s.hasCopiesToLocate(l, onTrial) {
 		if err := l.location.write(); err != nil {
 			s.Logger.Warn("cannot record the data location, so put-back cannot restore the data", "error", err)
 		}
@@ -64,6 +64,8 @@ func (s *Set) Prepare(start Start) error {
 	if onTrial {
 		return s.prepareTrial(l, state, start)
 	}
+
+	// PutBackFrom names the version from which this machine has just rolled back, if any.
 	afterTrial := start.PutBackFrom != ""
 	return s.reclaim(l, state, start.PutBackFrom, afterTrial)
 }
@@ -203,14 +205,15 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	return n, nil
 }
 
-// makeLegacyCopies copies the data to the path where version, which has an older library version, looks for it, if it
-// can restore the data at all. It then makes a timestamped copy, and returns its path, or "" if that was optional and
-// has failed.
+// makeLegacyCopies copies the data for a previous version that has an older library version. It makes one copy where
+// that version looks for it, if it can restore the data at all, and one with a timestamp. It returns the path of the
+// timestamped copy, or "" if that copy was optional and has failed.
 func (s *Set) makeLegacyCopies(l layout, version string) (dated string, err error) {
 	dated = datedPath(l.home+savedInfix+versionInName(version)+".", l.measure(l.path).written)
 	legacyPath := l.legacyHome() + copyInfix + versionInName(version)
 	legacyRestores := l.legacyCanRestore()
 	if legacyRestores && legacyPath == l.copyPath(version) {
+		// Both library versions look at the same path, so the timestamped copy is optional.
 		return s.makeSharedLegacyCopies(l, legacyPath, dated)
 	}
 
@@ -225,7 +228,7 @@ func (s *Set) makeLegacyCopies(l layout, version string) (dated string, err erro
 		}
 	}
 
-	// This library version does not look at legacyPath, so the timestamped copy is required.
+	// This library version finds only the timestamped copy, so a failure to make it is an error.
 	if err := l.copy(dated, l.path); err != nil {
 		return "", err
 	}

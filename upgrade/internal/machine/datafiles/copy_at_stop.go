@@ -24,7 +24,7 @@ const reservedSuffix = ".left"
 // copy instead.
 func (s *Set) Reserve() {
 	l := s.layout()
-	if s.NoCopy || !s.settled.Load() || !quickToCopy(l.path) {
+	if s.NoCopy || !s.settled.Load() || !quickToCopy(l.path) { // settled means that this binary is confirmed
 		return
 	}
 
@@ -33,7 +33,8 @@ func (s *Set) Reserve() {
 		return
 	}
 
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o200) // fill makes it readable once it is complete
+	// The file is write-only for now. It becomes readable once the copy is complete.
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o200)
 	if err != nil {
 		return
 	}

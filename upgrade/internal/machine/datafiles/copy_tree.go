@@ -32,10 +32,11 @@ func (l layout) copy(path, from string) error {
 		return createAtomically(path, func(next string) error { return l.copyDir(next, from) })
 	}
 
-	// The main file comes last, so its presence implies that the logs are complete.
+	// The data is a single file, perhaps with SQLite logs. walk visits the main file last, so its presence in the copy
+	// implies that the logs are complete.
 	err = l.walk(from, func(rest string, info fs.FileInfo) error {
 		if rest == shmSuffix {
-			return nil
+			return nil // SQLite recreates its shared-memory file
 		}
 		return createAtomically(path+rest, func(next string) error {
 			return copyEntry(next, from+rest, info, l.progress)

@@ -155,7 +155,8 @@ func (l layout) walk(root string, f func(rest string, info fs.FileInfo) error) e
 	return nil
 }
 
-// walkDir calls f for the directory root+rest and, recursively, for its entries that are not excluded.
+// walkDir calls f for the directory root+rest and, recursively, for its entries that are not excluded. root is the path
+// of the data or of a copy.
 func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.FileInfo) error) error {
 	if err := f(rest, info); err != nil {
 		return err
@@ -168,7 +169,7 @@ func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.F
 
 	for _, child := range entries {
 		childRest := rest + string(filepath.Separator) + child.Name()
-		if l.skips(l.path + childRest) {
+		if l.skips(l.path + childRest) { // exclusions are paths in the data (l.path), even if root is a copy
 			continue
 		}
 
@@ -185,7 +186,7 @@ func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.F
 		default:
 			// The server recreates sockets and FIFOs.
 		}
-		if err != nil {
+		if err != nil { // from the recursion or from f
 			return err
 		}
 	}

@@ -32,9 +32,10 @@ func (l layout) untouched(u undo) bool {
 // Readable returns an error if the Format hook shows that the earlier version could not read the open data. It returns
 // nil if the hook is missing or blocks; StillReadable checks again once the data is closed.
 func (s *Set) Readable(ctx context.Context, version string) error {
-	// Vouches needs to know whether this call got as far as comparing the formats of the data and a copy.
+	// Every return stores, for Vouches, whether this call has compared the formats of the data and a copy.
 	compared := false
 	defer func() { s.compared.Store(compared) }()
+
 	if s.Format == nil {
 		return nil
 	}
@@ -52,6 +53,7 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 		return nil
 	}
 
+	// The hook has answered, so the formats were compared if there is a copy. The deferred call stores that.
 	_, compared = s.CopyFor(version)
 	return err
 }
@@ -152,16 +154,18 @@ func (l layout) restore(n note) (note, error) {
 	return l.completeMove(n)
 }
 
-// undoRestore reverses the data restore of a failed rollback. That restore set this version's data aside, and put the
-// copy of the rollback's target in its place. undoRestore moves this version's data back, and keeps the restored data.
+// undoRestore reverses the data restore of a failed rollback from this version to an earlier one, the target. That
+// restore moved this version's data to n.Undo.Aside, and replaced it with the target's copy from n.Undo.Copy.
 func (s *Set) undoRestore(l layout, n note) error {
-	restore := n.Undo // the restore to reverse, as recorded in the data's state file
+	restore := n.Undo
+
+	// Plan the opposite move: the data in use goes out, and this version's data comes back in.
 	plan := note{
 		Move:    move{Out: restore.Copy, In: restore.Aside},
 		Outcome: l.unchanged(s.Version, restore.Aside, verdict{}),
 	}
 
-	// If the target wrote nothing, the restored data can simply become its copy again. Otherwise it is set aside.
+	// If the target wrote nothing, the data in use can simply become its copy again. Otherwise it is set aside.
 	becomesCopy := l.untouched(restore) && !exists(restore.Copy)
 	if !becomesCopy {
 		plan.Move.Out = l.asidePath()
@@ -169,12 +173,13 @@ func (s *Set) undoRestore(l layout, n note) error {
 		plan.Outcome.Text = l.describeUndo(restore, plan.Move.Out)
 	}
 
-	// The target's trial has copied the restored data under this version's name. Rename that copy for the target, or
-	// remove it if the target has a copy or is about to get one.
+	// During its trial, the target made one more copy of the data in use, and named it after this version.
 	err := l.eachUndated(only(s.Version), func(k keptCopy) error {
-		if becomesCopy || exists(restore.Copy) {
+		if becomesCopy || exists(restore.Copy) { // the target is about to get a copy, or has one
 			return remove(k.path)
 		}
+
+		// Rename it, so that it becomes the copy for the target (restore.For).
 		prefix := strings.TrimSuffix(k.path, k.version)
 		return rename(prefix+versionInName(restore.For), k.path)
 	})

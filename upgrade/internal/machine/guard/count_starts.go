@@ -57,6 +57,7 @@ func Begin(id Identity, back RestoreFunc) {
 	}
 	untilBoot.begin(program)
 
+	// Count this start, unless that is done already or is left to another process.
 	if !countedByProbe() && !MonitoredExternally() {
 		s := NewStarted(id)
 		s.Back = back
@@ -66,8 +67,8 @@ func Begin(id Identity, back RestoreFunc) {
 		s.BeginAs(program)
 	}
 
-	// Ask again, since BeginAs may just have counted this start. If it has not, this may be a second process beside the
-	// server.
+	// This process is known to be the server if its start is counted by now, or is monitored. Otherwise it may be a
+	// second process beside the server, and must leave the record of stops alone.
 	isServer := countedByProbe() || MonitoredExternally()
 	if isServer {
 		crashlog.ForgetStop(location, 0) // a recorded stop is that of the preceding process
@@ -243,8 +244,9 @@ func (t *trial) takeUnhealthyTime(g *journal.Guard, start, now time.Time) (first
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	// t.uncounted and t.tallied are set below, so they describe the previous call, if there was one.
-	first = !t.uncounted
+	first = !t.uncounted // every call sets this flag
+
+	// t.tallied is the time of the previous call, or start if there was none.
 	if t.tallied.IsZero() {
 		t.tallied = start
 	}

@@ -24,13 +24,13 @@ func (s *Started) isExecOf(process string) bool { return process != "" && proces
 
 // countRelapse runs at the start of a binary that was restored in place of a crashing release, and counts a crash of
 // its last process. If this binary crashes just as often, the release is no longer blamed. It reports whether this
-// start is monitored.
+// start is recorded in the journal.
 func (s *Started) countRelapse() bool {
 	state := s.Journal.Now()
 	if state.Phase == journal.PhaseReturning {
-		state.NoteReturn() // the rollback is unfinished, so Setback does not describe it yet
+		state.NoteReturn() // fills in state.Setback, which an unfinished rollback has yet to do
 	}
-	setback := state.Setback
+	setback := state.Setback // the last automatic rollback
 	if !setback.Monitors(s.Identity.Version, journal.Crashes) {
 		return false
 	}
@@ -41,15 +41,16 @@ func (s *Started) countRelapse() bool {
 	handleStops := s.interceptStop()
 	defer handleStops()
 	if s.countedEarly {
-		return true
+		return true // Probe has already recorded this start
 	}
 
+	// Running is still set if the last process did not announce its exit. An exec by that process is no crash.
 	lastCrashed := setback.Running && !s.isExecOf(setback.Process)
 	if lastCrashed {
 		setback.CrashesLeft--
 	}
 
-	// A crash of this process counts only if it has started soon enough after the rollback.
+	// Set Running for this process, so that its crash counts, only if it has started soon enough after the rollback.
 	setback.Running = time.Since(setback.At) < setback.Within
 	setback.Process = s.ProcessID
 

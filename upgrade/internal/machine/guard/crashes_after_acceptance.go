@@ -52,8 +52,9 @@ func (s *Started) startServing() (bool, error) {
 		return false, fmt.Errorf("upgrade: count this start: %w", err)
 	}
 
+	// FailBake returns a reason only if the binary has crashed too often, and a rollback has begun in the journal.
 	why, err := s.FailBake(context.Background())
-	if why.Why != "" { // the binary has crashed too often
+	if why.Why != "" {
 		return true, s.restoreAndRestart(why)
 	}
 	return true, err
@@ -79,18 +80,19 @@ func (s *Started) countObservedStart(bake journal.Bake) error {
 
 	exit := s.lastExit(bake)
 	return s.Journal.Note(func(j *journal.Journal) {
-		if j.Bake.Running && !isExec {
+		if j.Bake.Running && !isExec { // Running is still set if the preceding process did not announce its exit
 			j.Bake.CountExit(exit)
 		}
 		j.Bake.Killed = false
 		j.Bake.Process = s.ProcessID
 
-		// Running makes the exit of this process count. After a requested stop, a start may fail for a changed
-		// setting, so a watch resumes only once the process is healthy.
+		// Set Running, so that an exit of this process counts as a crash. After a requested stop, a start may fail for
+		// a changed setting instead. Unless every exit counts, Running is then set only once the process is healthy.
 		if j.Bake.Recovering || j.Bake.CountsEveryExit() {
 			j.Bake.Running = true
 		}
 
+		// Forget a recorded watchdog that does not monitor this process.
 		if !s.Watchdog.Is(j.Bake.WatchdogPID) {
 			j.Bake.WatchdogPID = 0
 			j.Bake.WitnessPID = 0
@@ -118,19 +120,19 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 	return s.StartOver()
 }
 
-// failBake begins a rollback of the accepted binary in the journal, with the argument why as its reason, and returns
-// that reason. It does not begin one, and returns the zero Failure, if why is zero or a rollback is impossible.
+// failBake begins a rollback of the accepted binary in the journal, and returns its reason, why. If why is zero or a
+// rollback is impossible, it begins none and returns the zero Failure.
 func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
 	state := s.Journal.Now()
 	if why.Why == "" || !state.AcceptedReversal().Allows() {
 		return journal.Failure{}, nil
 	}
 
-	failed := state.Bake.Program
+	failed := state.Bake.Program // the digest of the accepted binary
 	target := state.Target()
-	if changed := s.checkDigests(ctx, failed, target.Old); changed != nil {
-		// The binary stays, and the journal bars further attempts.
-		err := s.Journal.Edit(func(j *journal.Journal) { j.Bake.Barred = changed.Error() })
+	if mismatch := s.checkDigests(ctx, failed, target.Old); mismatch != nil {
+		// The accepted or the previous binary has changed on disk. Leave both in place, and bar further attempts.
+		err := s.Journal.Edit(func(j *journal.Journal) { j.Bake.Barred = mismatch.Error() })
 		return journal.Failure{}, err
 	}
 
@@ -177,25 +179,27 @@ func (s *Started) BackFromBake() bool {
 func (s *Started) UndoBakeFailure(cause error) error {
 	ctx := context.Background()
 	bake := s.Journal.Now().Bake
-	own, err := s.Program.Digest(ctx)
+	running, err := s.Program.Digest(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.checkDigests(ctx, own, bake.Program); err != nil {
+	if err := s.checkDigests(ctx, running, bake.Program); err != nil {
 		return err
 	}
 
-	// This is a rollback with the roles reversed: its target is the binary that failed its bake time. Afterwards,
-	// this binary is the rollback target again.
-	toFailed := journal.RollbackTarget{
-		Old:        bake.Program,
+	// The reinstallation works like a rollback. In a RollbackTarget, Old is the binary to install, and New the one to
+	// remove.
+	reinstall := journal.RollbackTarget{
+		Old:        bake.Program, // install the binary that failed its bake time
 		OldVersion: bake.Version,
-		New:        own,
+		New:        running,
 		NewVersion: s.Identity.Version,
 	}
-	toOwn := journal.RollbackTarget{
+
+	// Afterwards, an operator can still roll back to the binary that runs now.
+	laterRollback := journal.RollbackTarget{
 		Run:        bake.Run,
-		Old:        own,
+		Old:        running,
 		OldVersion: s.Identity.Version,
 		New:        bake.Program,
 		NewVersion: bake.Version,
@@ -203,8 +207,8 @@ func (s *Started) UndoBakeFailure(cause error) error {
 
 	why := journal.CauseOther.Failure("cannot read the data: %v", cause)
 	err = s.Journal.Edit(func(j *journal.Journal) {
-		*j = j.Revoked(toFailed, why)
-		j.Kept = &toOwn
+		*j = j.Revoked(reinstall, why)
+		j.Kept = &laterRollback
 		j.Excused = true // do not blame this binary
 		j.Tell = nil     // do not report a rollback to the application
 		j.Bake.Failed = ""

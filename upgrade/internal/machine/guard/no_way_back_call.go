@@ -24,6 +24,8 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 // recordNoWayBack forbids a rollback from the running binary in the journal. It writes nothing if the journal knows of
 // no such rollback.
 func (s *Started) recordNoWayBack(ctx context.Context) error {
+	// The journal has two places for a rollback: New is the binary of the latest turn, and Kept is the rollback target
+	// that an earlier turn has left.
 	state := s.Journal.Now()
 	if state.New == "" && state.Kept == nil {
 		return nil
@@ -33,13 +35,13 @@ func (s *Started) recordNoWayBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	hasKeptTarget := state.Kept != nil && running == state.Kept.New
+	hasKeptTarget := state.Kept != nil && running == state.Kept.New // Kept.New is the binary that would be rolled back
 	if running != state.New && !hasKeptTarget {
 		return nil
 	}
 
 	return s.Journal.Edit(func(j *journal.Journal) {
-		if running == j.New {
+		if running == j.New { // the latest turn has installed this binary
 			j.NoWayBack = true
 			j.Unreadable = ""
 		}

@@ -58,15 +58,15 @@ func AnswerProbe(id Identity, settings func() Settings, supported ...string) {
 	}
 }
 
-// answer writes this binary's identity as JSON, for the server that has started it as a probe, to the descriptor named
-// in question, and returns the process's exit status.
+// answer writes this binary's identity as JSON, for the server that has started it as a probe. question has the form
+// "DESCRIPTOR:NONCE". The result is the process's exit status: 0, or 2 on any failure.
 func answer(id Identity, settings Settings, question string, supported ...string) int {
-	fd, nonce, ok := strings.Cut(question, ":")
-	n, err := strconv.Atoi(fd)
-	if !ok || err != nil || n < 3 {
+	fdText, nonce, ok := strings.Cut(question, ":")
+	fd, err := strconv.Atoi(fdText)
+	if !ok || err != nil || fd < 3 { // 0 to 2 are the standard streams
 		return 2
 	}
-	out := os.NewFile(uintptr(n), "probe")
+	out := os.NewFile(uintptr(fd), "probe")
 	if out == nil {
 		return 2
 	}

@@ -64,21 +64,22 @@ func (t *trial) fault(g journal.Guard, now time.Time) journal.Failure {
 	if t.progressing(g, now) {
 		return journal.Failure{} // the startup is slow, but advances
 	}
-	if !t.ran {
+	if !t.ran { // the application has not called Run yet
 		return journal.CauseUnready.Failure("had not become ready")
 	}
 
+	// Being unable to join a reachable cluster (shut out) is the binary's fault. Any other loss of contact may not be.
 	timeout := contactTimeout(g)
 	if t.shutOutLongerThan(timeout, now) {
 		return journal.CauseOther.Failure("%s", t.shutOutWhy)
 	}
 	lostContact := t.outages.failing || now.Sub(t.lastRead) > timeout
 	if lostContact {
-		return journal.Failure{} // the cluster may be at fault
+		return journal.Failure{}
 	}
 
 	healthy := !t.healthySince.IsZero()
-	if healthy || t.problem.Why == "" {
+	if healthy || t.problem.Why == "" { // t.problem is the reason why it was last unhealthy
 		return journal.Failure{}
 	}
 	return t.problem.Reword("was not healthy: %s", t.problem.Why)

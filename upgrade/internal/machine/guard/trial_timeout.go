@@ -61,11 +61,11 @@ func (s *Started) watch(g journal.Guard) {
 }
 
 // enforceDeadline judges the binary once its deadline has passed, and rolls it back if it has failed. It returns true
-// after an attempt to roll back, and false if the binary stays on trial.
+// after an attempt to roll back, and false if the binary has not failed or cannot be rolled back.
 func (s *Started) enforceDeadline(g journal.Guard) (over bool) {
 	verdict := s.Trial.verdict(g, time.Now())
 	state := s.Journal.Now()
-	found := s.diagnose(verdict)
+	found := s.diagnose(verdict) // adds causes that the trial cannot see, such as an unreachable fleet database
 	if found.failure.Why == "" || !state.TrialReversible() {
 		return false
 	}

@@ -54,9 +54,9 @@ const (
 
 // reportBoot notifies the watchdog, if there is one, that this process has reached Boot.
 func (s *Started) reportBoot() {
-	endProbeSignals()
+	endProbeSignals() // remove the temporary handler for stop signals that Probe has installed
 	if !s.Watchdog.Watched() {
-		s.Watchdog.Over()
+		s.Watchdog.Over() // close the link to a watchdog that has exited, if any
 		return
 	}
 
@@ -65,13 +65,13 @@ func (s *Started) reportBoot() {
 	if s.UpgradedFrom != "" {
 		return // the watchdog monitors the trial
 	}
-	if s.keepsWatchdog() {
+	if s.keepsWatchdog() { // the watchdog monitors the observation of this binary
 		s.Watchdog.StartHeartbeats()
 		return
 	}
 
-	// The only case left is the watchdog of a restart or rollback. If the server is stopped before Run, that watchdog
-	// must not start it again, so intercept the stop signals, unless that is done already.
+	// The watchdog is left from a restart or rollback. If the server is stopped before Run, that watchdog must not
+	// start it again, so intercept the stop signals, unless that is done already.
 	if s.stopCatching == nil {
 		handleStops := s.interceptStop()
 		handleStops()

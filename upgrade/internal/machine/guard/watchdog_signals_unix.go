@@ -24,9 +24,9 @@ func endProbeSignals() {
 	}
 }
 
-// intercept catches signals until end is called. handle calls before for the first of them, and then raises it again,
-// so that it has its usual effect. An application that has a handler already gets that signal twice.
-func intercept(before func(), signals ...os.Signal) (handle, end func()) {
+// intercept catches signals until end is called. handle waits for the first signal, calls onSignal, and then raises the
+// signal again, so that it has its usual effect. An application that has a handler already gets that signal twice.
+func intercept(onSignal func(), signals ...os.Signal) (handle, end func()) {
 	caught := make(chan os.Signal, 1)
 	for _, sig := range signals {
 		if !signal.Ignored(sig) {
@@ -42,10 +42,10 @@ func intercept(before func(), signals ...os.Signal) (handle, end func()) {
 
 	handle = func() {
 		sig := awaitSignal(caught, ended)
-		if sig == nil {
+		if sig == nil { // end was called first
 			return
 		}
-		before()
+		onSignal()
 		end()
 		_ = unix.Kill(os.Getpid(), sig.(unix.Signal))
 	}

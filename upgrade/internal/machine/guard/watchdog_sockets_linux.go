@@ -12,16 +12,19 @@ import (
 func (v *SocketView) closed(inodes []uint64) (closed []uint64, known bool) {
 	dir := filepath.Join("/proc", v.Process, "fd")
 
-	// A server may have many descriptors, so scan them only after a change.
+	// A server may have many descriptors, so scan them only if a socket is no longer at its last known descriptor,
+	// which v.at holds by inode.
 	moved := func(inode uint64) bool { return socketAt(dir, v.at[inode]) != inode }
 	if !slices.ContainsFunc(inodes, moved) {
 		return nil, true
 	}
 
-	// Each socket counts as closed until a scan finds it. Scan twice, since a socket may be renumbered meanwhile.
+	// Rebuild v.at. Each socket counts as closed until a scan finds it.
 	closed = inodes
 	v.at = make(map[uint64]string, len(inodes))
 	found := func(inode uint64) bool { return v.at[inode] != "" }
+
+	// Scan twice, since a socket may get another descriptor during a scan.
 	for scan := 0; scan < 2 && len(closed) > 0; scan++ {
 		names, err := readNames(dir)
 		if err != nil || len(names) == 0 { // an exiting process has no descriptors at all

@@ -51,8 +51,8 @@ type Fleet struct {
 // the application sets one.
 //
 // A journal copied from another machine or fleet loses the state of the member that wrote it. Everything about the
-// binaries on disk stays: a trial, failures, Ran, and the limits on downgrades. So does Shared, or the copy would
-// announce another member's NoWayBack as its own.
+// binaries on disk stays: a trial, failures, Ran, and the limits on downgrades. Fleet.Shared stays too, so that this
+// machine does not announce another member's NoWayBack as its own.
 func (j *Journal) Adopt(here Fleet) {
 	// A value that is missing from the journal counts as a match.
 	writer := j.Fleet
@@ -71,16 +71,20 @@ func (j *Journal) Adopt(here Fleet) {
 		// The other fleet's runs and schema must not roll back or outdate this fleet.
 		j.Bake = Bake{}
 		j.Analysis = Analysis{}
+
+		// If the running binary forbids a rollback, mark that as already shared, so that it is not announced to this
+		// fleet.
 		if target := j.Target(); target != nil && target.Shut {
-			j.Fleet.Shared = target.New // its NoWayBack is then not announced to this fleet
+			j.Fleet.Shared = target.New
 		}
 
 	case otherMachine:
 		j.forgetMember()
 
-		// The machine may merely get another host name at each start. During a turn the member must keep its ID, so
-		// keep the stored identity. A start after the turn then finds the difference again, and renews the ID.
-		generatedID := here.Member != "" && writer.Member != ""
+		// The machine may merely get another host name at each start, and during a turn the member must keep its ID. In
+		// that case, return to the identity of the journal's writer. The first start after the turn then finds the
+		// difference again, and renews the ID.
+		generatedID := here.Member != "" && writer.Member != "" // the library, not the application, chooses the ID
 		if generatedID && !j.Idle() {
 			j.Fleet.Member = writer.Member
 			j.Fleet.Host = writer.Host

@@ -309,8 +309,8 @@ func (j Journal) WithTarget(target *RollbackTarget) Journal {
 	return j
 }
 
-// RolledBack returns the journal after a local rollback has restored Old in place of New. kept reports that the file of
-// New was kept. The result has no rollback target, except after a failed rollback to New.
+// RolledBack returns the journal after a local rollback has restored the binary j.Old in place of the failed j.New.
+// kept reports that the file of the failed binary was kept.
 func (j Journal) RolledBack(kept bool) Journal {
 	j.NoteReturn()
 
@@ -320,9 +320,10 @@ func (j Journal) RolledBack(kept bool) Journal {
 	next.PutBack = j.Why
 	next.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
 
-	// The target of a failed rollback remains available for another attempt.
-	newWasTarget := j.Kept != nil && j.Kept.Old == j.New && j.Kept.New == j.Old
-	if j.Back && newWasTarget && kept {
+	// Normally no rollback target remains. But if the failed binary was itself installed by a rollback (j.Back), it
+	// stays the target for another attempt. In j.Kept, Old is that target, and New is the binary that runs again now.
+	failedWasTarget := j.Kept != nil && j.Kept.Old == j.New && j.Kept.New == j.Old
+	if j.Back && failedWasTarget && kept {
 		next.Kept = j.Kept
 	}
 
@@ -369,14 +370,14 @@ func (j Journal) IsRollback() bool { return j.Back || j.FromArchive }
 // The result looks like a failed rollback to target.New, because every library version can finish that: target.Old
 // notifies its application, records target.New as failed, and keeps its file.
 func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
-	// target.New does not become the rollback target, or a cluster rollback would return to it rather than follow
-	// this member to target.Old.
+	// The removed binary does not become the rollback target, or a cluster rollback would return to it rather than
+	// follow this member to the restored one.
 	next := j.WithoutTarget()
 	next.BeginReturn(why)
 	next.Back = true
 	next.Guard = next.LastGuard
 
-	// If the last run is still active, it fails here rather than replace target.Old.
+	// Keep the IDs of the last run. If it is still active, it then fails here rather than replace the restored binary.
 	next.Run = j.Run
 	next.Attempt = j.Attempt
 
@@ -386,12 +387,13 @@ func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
 	next.NewVersion = target.NewVersion
 	next.Failed = j.failedExcept(target.Old)
 
-	// If a rollback had installed target.New, then a rollback has really failed. Keep its target for another attempt.
+	// If the removed binary was itself installed by a rollback, that rollback has now failed. Keep it possible for
+	// another attempt, which goes in the opposite direction of target.
 	if j.Bake.Restored {
 		next.Kept = &RollbackTarget{
-			Old:        target.New,
+			Old:        target.New, // that attempt reinstalls the binary that is removed now
 			OldVersion: target.NewVersion,
-			New:        target.Old,
+			New:        target.Old, // and removes the one that is restored now
 			NewVersion: target.OldVersion,
 		}
 	}

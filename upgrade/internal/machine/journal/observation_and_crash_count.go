@@ -136,9 +136,9 @@ func (b Bake) Period() string {
 }
 
 // CountExit records that the last process has ended without announcing it, and reports whether that counts as a crash.
-// An exit after a stop signal never does, and a clean exit only in a bake time. An exit of unknown cause counts, because
-// most kernels and supervisors hide the status of a real crash.
 func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
+	// Every exit is a crash, except one after a stop signal, or a clean one in a watch (an observation outside the bake
+	// time). Even an exit of unknown cause is, because most kernels and supervisors hide the status of a real crash.
 	cleanInWatch := exit == crashlog.ExitClean && b.IsWatch()
 	crashed = exit != crashlog.ExitRequested && !cleanInWatch
 

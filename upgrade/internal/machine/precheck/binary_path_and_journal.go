@@ -130,12 +130,11 @@ func (p Machine) movedTo() string {
 		}
 	}
 
+	// Unless the kernel has given the path, look for another name of the file in its directory.
 	entries, err := os.ReadDir(p.Program.Dir())
 	if moved != "" || err != nil {
 		return moved
 	}
-
-	// The file may still have another name in its directory.
 	for _, entry := range entries {
 		if info, err := entry.Info(); err == nil && os.SameFile(info, p.Program.Info) {
 			return filepath.Join(p.Program.Dir(), entry.Name())

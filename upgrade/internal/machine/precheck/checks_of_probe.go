@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// newBinaryStarts checks that the new binary starts and answers the probe.
+// newBinaryStarts checks that the binary to be installed starts and answers the probe.
 func (p Machine) newBinaryStarts(ctx context.Context) finding {
 	if p.Probe == nil {
 		return notRun("the new binary is only probed during a run")
@@ -23,7 +23,7 @@ func (p Machine) newBinaryStarts(ctx context.Context) finding {
 	case errors.As(err, &mismatch):
 		return fails("The binary in the archive does not match what the archive declares.", err.Error(),
 			mismatch.fix(), "")
-	case err != nil && p.RollbackDigest != "":
+	case err != nil && p.RollbackDigest != "": // this run installs the previous binary instead of a release
 		return fails("The previous binary does not start on this machine any more.", err.Error(),
 			"Fix the error shown above, or install a release that starts.", "")
 	case err != nil:

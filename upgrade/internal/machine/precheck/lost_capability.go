@@ -50,18 +50,21 @@ func (p Machine) keepsCapabilities(context.Context) finding {
 	if p.Grant.set == 0 {
 		return passes("the server has no capabilities from %s", path)
 	}
-	now, err := capabilities.OfFile(path)
+	currentSet, err := capabilities.OfFile(path)
 	if err != nil {
 		return notRun("%v", err)
 	}
 
 	currentText, _ := capabilities.Text(path)
-	lost := p.Grant.set &^ now
-	wanted := p.Grant.text // the argument of setcap that repairs the file
+	lost := p.Grant.set &^ currentSet
+	setcapArgument := p.Grant.text // for the command that repairs the file
+
+	// A file raises its capabilities at exec only if it has the effective flag, which covers all of them.
 	if isEffective(currentText) {
-		wanted = currentText + " " + wanted // setcap replaces all capabilities, so repeat the current ones
+		// setcap replaces all capabilities, so repeat the current ones.
+		setcapArgument = currentText + " " + setcapArgument
 	} else if isEffective(p.Grant.text) {
-		lost = p.Grant.set // the file has lost its effective flag, which applies to all of its capabilities
+		lost = p.Grant.set // the file had the flag at the start, and has lost it
 	}
 	if lost == 0 {
 		return passes("%s still has %v", path, p.Grant.set)
@@ -70,7 +73,7 @@ func (p Machine) keepsCapabilities(context.Context) finding {
 	return fails("The binary has lost file capabilities that the server was started with.",
 		path+" no longer grants "+lost.String(),
 		"Set them again, also in whatever installs that file. Skip "+api.CheckNextStart+" if a start no longer needs them.",
-		sysinfo.ShellLine("sudo", "setcap", wanted, path))
+		sysinfo.ShellLine("sudo", "setcap", setcapArgument, path))
 }
 
 // isEffective reports whether a file with the capabilities in text raises them when it is executed. A file has one such

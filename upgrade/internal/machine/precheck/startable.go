@@ -77,7 +77,8 @@ func (p Machine) askStartable(ctx context.Context) finding {
 		return passes("its Startable hook succeeded")
 	}
 
-	// A hook that hangs is overdue. In a rollback, where that only warns, so is a hook that ctx has interrupted.
+	// A hook that hangs, and was abandoned, counts as a timeout. In a rollback, where a timeout is only a warning, any
+	// error after ctx has ended counts as one too.
 	expiredInRollback := ctx.Err() != nil && p.rollsBack()
 	if expiredInRollback || errors.Is(err, cutoff.ErrAbandoned) {
 		return p.nextStartOverdue(err.Error())

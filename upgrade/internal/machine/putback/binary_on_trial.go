@@ -29,11 +29,11 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 	p.From = j.NewVersion
 	p.To = j.OldVersion
 
-	// p.file identifies the server to stop. Take it from the journal, which knows the file of the binary on trial.
+	// p.file identifies the server to stop. So far it is the installed file, but the journal knows the file of the
+	// binary on trial (j.NewFile).
 	if f.Recovery() == journal.StartRolledBack {
-		// A rollback has already installed p.To, so the file at p.Program must not serve as a fallback.
 		p.RolledBack = true
-		p.file = j.NewFile
+		p.file = j.NewFile // even if that is zero, because the installed file is already the restored binary
 		if st, err := readInventory(ctx, s, f); err == nil {
 			p.Others = st.versions()
 		}
@@ -64,29 +64,29 @@ var errChanged = errors.New("the binary was accepted or replaced a moment ago, a
 // replaceOnTrial restores the previous binary in place of one on trial, while the server is suspended. by names the
 // operator.
 func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
-	s, f, err := inspect(p.Program)
+	started, found, err := inspect(p.Program)
 	if err != nil {
 		return err
 	}
-	defer s.Program.Close()
+	defer started.Program.Close()
 
-	j := s.Journal.Now()
+	originalJournal := started.Journal.Now()
 	why := journal.CauseOperator.Failure("%s%s", journal.EndedBy, by)
-	if err := trialRefusal(j, f); err != nil {
+	if err := trialRefusal(originalJournal, found); err != nil {
 		return err
 	}
 
-	// The old process of a hand-over is standing by, and does the rollback itself. It only needs the reason.
 	if p.Starter == Parent {
-		return s.Journal.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
+		// The old process of a hand-over is standing by, and does the rollback itself. It only needs the reason.
+		return started.Journal.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
 	}
-	if f.Recovery() == journal.StartRolledBack {
+	if found.Recovery() == journal.StartRolledBack {
 		return nil // the server hung after restoring the files
 	}
 
-	if err := s.RestoreFiles(ctx, why); err != nil {
-		// Write back j, the journal from before this attempt, so that the frozen server can resume.
-		return errors.Join(err, j.Save(s.Program))
+	if err := started.RestoreFiles(ctx, why); err != nil {
+		// Undo the changes to the journal, so that the suspended server can resume.
+		return errors.Join(err, originalJournal.Save(started.Program))
 	}
 	return nil
 }

@@ -64,34 +64,34 @@ type keptBinary struct {
 
 // readInventory identifies the installed binary, and lists the kept binaries to which the operator could roll back. It
 // omits a kept file that does not match its name or the journal.
-func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inventory, error) {
-	state := s.Journal.Now()
-	st := &inventory{files: &swap.Executable{Program: s.Program}}
+func readInventory(ctx context.Context, started *guard.Started, found journal.Found) (*inventory, error) {
+	state := started.Journal.Now()
+	inv := &inventory{files: &swap.Executable{Program: started.Program}}
 	if lastGuard := cmp.Or(state.Guard, state.LastGuard); lastGuard != nil {
-		st.files.Companions = lastGuard.Companions
+		inv.files.Companions = lastGuard.Companions
 	}
 
 	var err error
-	st.digest, err = s.Program.Digest(ctx)
+	inv.digest, err = started.Program.Digest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	previous, err := st.files.Previous(ctx)
+	previousDigest, err := inv.files.Previous(ctx)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 
-	// If a rollback has restored the files, proceed as if the journal already showed that.
-	st.journal = state
-	if f.Recovery() == journal.StartRolledBack {
-		// If the failed binary was itself the target of a rollback, it may have been kept for another attempt.
-		targetKept := state.Back && previous == state.New
-		st.version = state.OldVersion
-		st.journal = state.RolledBack(targetKept)
+	inv.journal = state
+	if found.Recovery() == journal.StartRolledBack {
+		// A rollback has restored the files, so proceed as if the journal already showed that. If the failed binary
+		// (state.New) was itself the target of a rollback (state.Back), it may have been kept for another attempt.
+		failedBinaryKept := state.Back && previousDigest == state.New
+		inv.version = state.OldVersion
+		inv.journal = state.RolledBack(failedBinaryKept)
 	}
 
-	st.addPrevious(previous)
-	return st, st.addNamed(ctx)
+	inv.addPrevious(previousDigest)
+	return inv, inv.addNamed(ctx)
 }
 
 // addPrevious lists the previous binary, which has the digest previous, if the journal knows its version. It also takes
@@ -203,7 +203,8 @@ func (st *inventory) nothingKept() error {
 		return &Obstacle{Reason: NoPrevious,
 			Why: fmt.Sprintf("%s was kept as %s, but that file is missing or was changed", st.target.OldVersion, previous)}
 	case st.journal.Target() != nil || hasUsable:
-		// The journal's target belongs to another binary, or the installed binary's version is unknown.
+		// The installed binary is not recognized: the journal has a rollback target only for another binary, or a
+		// usable binary is kept but the installed version is unknown.
 		return &Obstacle{Reason: NoPrevious,
 			Why: "the binary was replaced manually, or is damaged; the version kept before that is " + previous}
 	case hasPrevious: // the file exists, but is no usable rollback target
@@ -249,35 +250,38 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 		return "", errChanged
 	}
 
-	st, err := readInventory(ctx, started, found)
+	inv, err := readInventory(ctx, started, found)
 	if err != nil {
 		return "", err
 	}
-	chosen, err := st.choose(p.To)
+	chosen, err := inv.choose(p.To)
 	if err != nil {
 		return "", err
 	}
 	target := journal.RollbackTarget{
-		Old:        chosen.digest,
+		Old:        chosen.digest, // the binary to restore
 		OldVersion: chosen.version,
-		New:        st.digest,
-		NewVersion: st.version,
+		New:        inv.digest, // the installed binary, which is removed
+		NewVersion: inv.version,
 	}
-	if chosen.named { // it is stored under a versioned name, but Exchange installs the previous binary
-		if err := st.makePrevious(ctx, target); err != nil {
+
+	// An exchange installs the previous binary, so a binary that is stored under a versioned name must become that
+	// first.
+	if chosen.named {
+		if err := inv.makePrevious(ctx, target); err != nil {
 			return "", err
 		}
 	}
 
 	// Give the chosen binary a versioned name too, because a later put-back can learn its version only from that name.
 	// A failure here must not prevent the rollback.
-	_ = swap.KeepVersion(st.files, ctx, binfile.VersionOf(chosen.version, chosen.digest), fromPrevious)
+	_ = swap.KeepVersion(inv.files, ctx, binfile.VersionOf(chosen.version, chosen.digest), fromPrevious)
 
-	return p.exchange(ctx, st, target, by)
+	return p.exchange(ctx, inv, target, by)
 }
 
-// exchange records in the journal that the operator by rolls back to target, and installs that binary, which must be
-// the previous one. It returns the new path of the removed binary, or "" if that could not be kept.
+// exchange records a rollback to target in the journal, and replaces the installed binary with the previous one. by
+// names the operator. It returns the new path of the removed binary, or "" if that could not be kept.
 func (p *Plan) exchange(ctx context.Context, st *inventory, target journal.RollbackTarget,
 	by string) (keptAt string, err error) {
 	program := st.files.Program
@@ -296,14 +300,15 @@ func (p *Plan) exchange(ctx context.Context, st *inventory, target journal.Rollb
 		return "", err
 	}
 
+	// Keep the removed binary as the previous one, if possible.
 	if kept, _ := swap.KeepTarget(st.files, ctx, revoked.Binaries()); !kept {
 		return "", nil
 	}
 
-	// A later run may have kept the failed binary under a versioned name too. Remove that name, so that it does not
+	// A later run may have kept the removed binary under a versioned name too. Remove that name, so that it does not
 	// become a rollback target.
-	spare := func(v binfile.Version) bool { return !v.Is(st.digest) }
-	_ = swap.DropVersions(st.files, spare)
+	keep := func(v binfile.Version) bool { return !v.Is(st.digest) }
+	_ = swap.DropVersions(st.files, keep)
 	return program.PreviousPath(), nil
 }
 

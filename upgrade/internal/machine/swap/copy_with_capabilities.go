@@ -52,21 +52,22 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (durable.Info, error) 
 	return info, nil
 }
 
-// completeFile gives the new, empty file f the content that j describes and the metadata of like, and syncs it.
-func (s *swap) completeFile(ctx context.Context, f, like durable.File, j copyJob) (durable.Info, error) {
-	digest, err := fill(ctx, f, j)
+// completeFile gives the new, empty file f the content that job describes and the metadata of model, and syncs it. The
+// path of f is job.to, and that of model is job.like.
+func (s *swap) completeFile(ctx context.Context, f, model durable.File, job copyJob) (durable.Info, error) {
+	digest, err := fill(ctx, f, job)
 	if err != nil {
 		return durable.Info{}, err
 	}
-	if j.want != "" && digest != j.want {
-		return durable.Info{}, fmt.Errorf("%s instead of %s: %w", digest, j.want, archive.ErrDigest)
+	if job.want != "" && digest != job.want {
+		return durable.Info{}, fmt.Errorf("%s instead of %s: %w", digest, job.want, archive.ErrDigest)
 	}
 
-	if err = s.copyMetadata(f, like, j.like); err != nil {
+	if err = s.copyMetadata(f, model, job.like); err != nil {
 		return durable.Info{}, err
 	}
 	// Copy capabilities last, because a change of owner or content would drop them.
-	if err = s.copier.Copy(ctx, j.to, j.like); err != nil {
+	if err = s.copier.Copy(ctx, job.to, job.like); err != nil {
 		return durable.Info{}, err
 	}
 

@@ -84,9 +84,8 @@ func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string
 	return s.withCompanions(binary, p, files)
 }
 
-// withCompanions returns the companions that files, the release's files for platform p, replace, followed by binary.
-// Their old files are kept for a rollback only if that of binary is. drop then names the other companions that have a
-// previous file, which would no longer match the previous binary.
+// withCompanions returns the files to replace: the companions, followed by binary. files holds the release's files for
+// platform p. drop names the companions whose previous file must be removed.
 func (s *swap) withCompanions(binary target, p archive.Platform,
 	files map[string]archive.File) (targets []target, drop []string, err error) {
 	for _, companion := range s.companions {
@@ -95,11 +94,13 @@ func (s *swap) withCompanions(binary target, p archive.Platform,
 			return nil, nil, err
 		}
 		if replaced {
-			found.keep = binary.keep
+			found.keep = binary.keep // the old companion is kept for a rollback only together with the old binary
 			targets = append(targets, found)
 			continue
 		}
 
+		// This companion stays. If the old binary becomes the previous one, a previous file of the companion would no
+		// longer match it.
 		_, hasPrevious, err := s.lstat(companion.PreviousPath())
 		if err != nil {
 			return nil, nil, err
@@ -235,16 +236,16 @@ func (s *swap) prepareOne(ctx context.Context, t target, entry *listFile,
 	}
 	entry.Next = binfile.StampOf(next).Settled(time.Now())
 
-	// The installed file may have been replaced externally in the meantime.
-	old, err := s.fs.Lstat(t.Path)
+	// The installed file may have been replaced externally since t.old was taken from it.
+	now, err := s.fs.Lstat(t.Path)
 	if err != nil {
 		return err
 	}
-	unchanged := old.Inode == t.old.Inode && old.Size == t.old.Size && old.Written.Equal(t.old.Written)
-	if !old.Mode.IsRegular() || !unchanged {
+	unchanged := now.Inode == t.old.Inode && now.Size == t.old.Size && now.Written.Equal(t.old.Written)
+	if !now.Mode.IsRegular() || !unchanged {
 		return fmt.Errorf("%s: %w", t.Path, ErrChanged)
 	}
-	entry.Old = binfile.StampOf(old)
+	entry.Old = binfile.StampOf(now)
 	return nil
 }
 

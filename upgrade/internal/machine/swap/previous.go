@@ -28,8 +28,8 @@ func (e *Executable) Previous(ctx context.Context) (archive.Digest, error) {
 	return d, s.wrap(err)
 }
 
-// previousPath returns the current path of the binary that a rollback would restore. After an interrupted rollback,
-// that file may still have its temporary name.
+// previousPath returns the current path of the binary that a rollback would restore. That is PreviousPath or, after an
+// interrupted rollback, the temporary name KeptPath.
 func (s *swap) previousPath() (string, error) {
 	path := s.binary.PreviousPath()
 	l, err := s.loadList()
@@ -114,7 +114,7 @@ func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 // rollbackTarget describes the replacement of the installed file p by its previous version, for preparing a rollback.
 // The error wraps fs.ErrNotExist if either file is missing.
 func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, error) {
-	now, err := s.fs.Lstat(p.Path)
+	installed, err := s.fs.Lstat(p.Path)
 	if err != nil {
 		return target{}, err
 	}
@@ -124,13 +124,14 @@ func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, e
 		return target{}, err
 	case !exists:
 		return target{}, fmt.Errorf("no previous binary is kept of %s: %w", p.Base(), fs.ErrNotExist)
-	case !now.Mode.IsRegular():
-		return target{}, fmt.Errorf("%s is not a regular file but %v: %w", p.Path, now.Mode.Type(), fs.ErrInvalid)
+	case !installed.Mode.IsRegular():
+		return target{}, fmt.Errorf("%s is not a regular file but %v: %w", p.Path, installed.Mode.Type(), fs.ErrInvalid)
 	case !previous.Mode.IsRegular():
 		return target{}, fmt.Errorf("%s is not a regular file but %v: %w", p.PreviousPath(), previous.Mode.Type(), fs.ErrInvalid)
 	}
 
-	t := target{Program: p, old: now, mode: previous.Mode}
+	// t.old describes the file to be replaced, and t.file its replacement, which here is the previous file.
+	t := target{Program: p, old: installed, mode: previous.Mode}
 	t.file.Name = p.PreviousPath()
 	t.file.Size = previous.Size
 	t.file.Digest, _, err = s.digest(ctx, p.PreviousPath())
@@ -138,8 +139,9 @@ func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, e
 		return t, err
 	}
 
-	installed, _, err := s.digest(ctx, p.Path)
-	t.keep = installed != t.file.Digest // an identical file is useless as a rollback target
+	// Keep the replaced file as the next rollback target, unless it is identical to its replacement.
+	installedDigest, _, err := s.digest(ctx, p.Path)
+	t.keep = installedDigest != t.file.Digest
 	return t, err
 }
 

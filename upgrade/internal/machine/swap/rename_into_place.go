@@ -132,31 +132,31 @@ func (s *swap) install(f listFile) error {
 // returns an error if either f or the file to be replaced has changed since Prepare.
 func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 	p := s.sibling(f.Name)
-	next, exists, err := s.lstat(p.NextPath())
+	prepared, hasPrepared, err := s.lstat(p.NextPath())
 	if err != nil {
 		return false, err
 	}
-	now, err := s.fs.Lstat(p.Path)
+	installed, err := s.fs.Lstat(p.Path)
 	if err != nil {
 		return false, err
 	}
 
-	// Without the prepared file, an earlier Commit must have installed it.
-	if !exists {
-		done, err = s.isNew(ctx, f, now)
+	// If the prepared file is gone, that is an error unless an earlier Commit has installed it.
+	if !hasPrepared {
+		done, err = s.isNew(ctx, f, installed)
 		if err == nil && !done {
 			err = fmt.Errorf("%s is gone: %w", p.NextPath(), ErrChanged)
 		}
 		return done, err
 	}
 
-	if err := checkUnchanged(p, f, now); err != nil {
+	if err := checkUnchanged(p, f, installed); err != nil {
 		return false, err
 	}
-	if f.Next.Untouched(next) { // its metadata proves that it is unchanged, so it need not be read
+	if f.Next.Untouched(prepared) { // the stamp from Prepare proves that it is unchanged, so it need not be read
 		return false, nil
 	}
-	return false, s.recheck(ctx, p, f, now)
+	return false, s.recheck(ctx, p, f, installed)
 }
 
 // checkUnchanged returns an error unless now, the file currently at p.Path, is the one that Prepare found there.
@@ -167,9 +167,10 @@ func checkUnchanged(p binfile.Program, f listFile, now durable.Info) error {
 	return nil
 }
 
-// recheck verifies the size, mode and digest of a prepared file by reading it. That is necessary if its recorded
-// metadata is inconclusive: the file is very recent or was touched, or a reboot has changed its inode number.
-func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old durable.Info) error {
+// recheck reads the prepared replacement of p, and verifies its size, mode and digest against want. That is necessary
+// if its recorded metadata is inconclusive: the file is very recent or was touched, or a reboot has changed its inode
+// number. installed describes the file to be replaced.
+func (s *swap) recheck(ctx context.Context, p binfile.Program, want listFile, installed durable.Info) error {
 	path := p.NextPath()
 	prepared, err := s.fs.Open(path)
 	if err != nil {
@@ -181,15 +182,15 @@ func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old d
 		return err
 	}
 
-	if info.Size != f.Size {
-		return fmt.Errorf("%s has %d bytes instead of %d: %w", path, info.Size, f.Size, ErrChanged)
+	if info.Size != want.Size {
+		return fmt.Errorf("%s has %d bytes instead of %d: %w", path, info.Size, want.Size, ErrChanged)
 	}
 
 	// Only the target of a rollback has a mode of its own. A new file takes that of the file it replaces.
-	isRollbackTarget := f.Mode != 0
-	wantMode := old.Mode
+	isRollbackTarget := want.Mode != 0
+	wantMode := installed.Mode
 	if isRollbackTarget {
-		wantMode = f.Mode
+		wantMode = want.Mode
 	}
 	if info.Mode != wantMode {
 		return fmt.Errorf("%s has mode %v instead of %v: %w", path, info.Mode, wantMode, ErrChanged)
@@ -199,8 +200,8 @@ func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old d
 	if err != nil {
 		return err
 	}
-	if digest != f.Digest {
-		return fmt.Errorf("%s has %s instead of %s: %w", path, digest, f.Digest, ErrChanged)
+	if digest != want.Digest {
+		return fmt.Errorf("%s has %s instead of %s: %w", path, digest, want.Digest, ErrChanged)
 	}
 
 	// A write would have dropped the capabilities, so copy them again. A rollback target keeps its own.
@@ -359,9 +360,9 @@ func (s *swap) finishRotation(l *List) error {
 	return s.rotate(l)
 }
 
-// rotationBegun reports whether rotate has begun its work for the upgrade l: a file that it renames (l.Files) or
-// removes (l.Drop) is gone.
+// rotationBegun reports whether the upgrade l has begun to turn the replaced files into the previous ones (see rotate).
 func (s *swap) rotationBegun(l *List) (begun bool, err error) {
+	// The rotation renames each file that is to be kept, so its temporary name (KeptPath) disappears.
 	for _, f := range l.Files {
 		_, exists, err := s.lstat(binfile.KeptPath(s.sibling(f.Name)))
 		if err != nil {
@@ -371,6 +372,8 @@ func (s *swap) rotationBegun(l *List) (begun bool, err error) {
 			begun = true
 		}
 	}
+
+	// The rotation also removes the outdated previous files that l.Drop names.
 	for _, name := range l.Drop {
 		_, exists, err := s.lstat(s.sibling(name).PreviousPath())
 		if err != nil {

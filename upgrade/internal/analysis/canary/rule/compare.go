@@ -154,16 +154,17 @@ func (j *Judge) recentlyDegraded() bool {
 
 // count adds one second of the new binary's traffic to the evidence about each route and about the whole binary. It
 // returns the sum over the judged routes.
-func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
-	// total feeds the failure streak of the whole binary. A success on any route, judged or not, ends that streak.
-	var total traffic.Counts
+func (j *Judge) count(s traffic.Sample, starting bool) (judgedSum traffic.Counts) {
+	// streakInput feeds the failure streak of the whole binary. A success on any route, judged or not, ends that
+	// streak.
+	var streakInput traffic.Counts
 	for _, counts := range s.Routes {
-		total.Good += counts.Good
+		streakInput.Good += counts.Good
 	}
 
-	for _, r := range j.routes {
+	for _, r := range j.routes { // the judged routes
 		counts := s.Routes[r.name]
-		sum.Add(counts)
+		judgedSum.Add(counts)
 		r.habits.add(j.now, counts, starting)
 		r.add(j.now, counts)
 
@@ -171,16 +172,16 @@ func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
 			continue // its failures are still excused
 		}
 		if !r.old.alreadyFailing() {
-			total.Add(contributionToTotal(counts))
+			streakInput.Add(contributionToTotal(counts))
 		}
 		if !starting {
 			j.addToWindow(r, counts) // the batch of requests whose error rate and latency are scored next
 		}
 	}
-	j.total.add(j.now, total, limits.StreakExpiry)
+	j.total.add(j.now, streakInput, limits.StreakExpiry)
 
-	j.noteFirstTraffic(sum)
-	return sum
+	j.noteFirstTraffic(judgedSum)
+	return judgedSum
 }
 
 // noteFirstTraffic records the current second as that of the first request or the first success, or as that in which
@@ -225,19 +226,21 @@ func (j *Judge) judgePort(s traffic.Sample) Finding {
 		return Finding{}
 	}
 
+	// Extend the two failure streaks: of dropped connections, and of seconds with a closed port.
 	j.dropped.add(j.now, failureIf(j.base.dropped(s)), limits.RareExpiry)
 	j.port.add(j.now, failureIf(s.PortLost), limits.StreakExpiry)
 
-	var dropped, closed Finding
+	// Judge each streak only if the baseline has enough data for it.
+	var dropFinding, portFinding Finding
 	if j.base.Dropped.established() {
-		dropped = j.dropped.judge(j.now, limits.OnsetSeconds, j.base.Dropped,
+		dropFinding = j.dropped.judge(j.now, limits.OnsetSeconds, j.base.Dropped,
 			"has failed every connection before its first request, in the TLS handshake or by a timeout,")
 	}
 	if j.base.Port.established() {
-		closed = j.port.judge(j.now, limits.OnsetSeconds, j.base.Port,
+		portFinding = j.port.judge(j.now, limits.OnsetSeconds, j.base.Port,
 			"has closed a port of the previous binary, and has had no request")
 	}
-	return dropped.Worse(closed)
+	return dropFinding.Worse(portFinding)
 }
 
 // Served reports whether the binary has served clients on a few routes of the baseline, or on a busy one. One rare

@@ -104,7 +104,7 @@ func (j *Judge) judgeRoutes() Finding {
 func (j *Judge) judgeFailingRoutes() Finding {
 	var keys []string
 	for _, r := range j.routes {
-		if r.successes.failing() {
+		if r.successes.failing() { // r.successes tracks the requests since the route's last success
 			keys = append(keys, finding.OnRoute(finding.Outage, r.name))
 		}
 	}
@@ -120,7 +120,7 @@ func (j *Judge) judgeFailingRoutes() Finding {
 	var worst Finding
 	for _, r := range j.routes {
 		if r.successes.refused() {
-			continue
+			continue // mostly rejections, such as 4xx, which may be intended and are left to judgeChanges
 		}
 		found := j.judgeRoute(r, what).withRoute(r)
 		worst = worst.Worse(j.labelRoute(found, finding.Outage, r))
@@ -244,16 +244,18 @@ func (j *Judge) judgeSubscribers() Finding {
 	var worst Finding
 	for _, r := range j.routes {
 		// Only a busy route that has not worked since the restart is judged.
-		streak := &r.successes
-		if streak.lastGood > 0 || r.share < limits.BusyShare || r.name == traffic.Other {
+		failures := &r.successes // the requests since the last success
+		if failures.lastGood > 0 || r.share < limits.BusyShare || r.name == traffic.Other {
 			continue
 		}
 
-		// The clients are locked out once they were turned away, and have stopped trying. Later calls remember that.
+		// Skip a route that has not turned its subscribers away, unless an earlier call has found them locked out.
 		if !r.lockedOut && !r.turnedSubscribersAway() {
 			continue
 		}
-		stoppedTrying := j.now-streak.last >= limits.LockoutSeconds
+
+		// The subscribers count as locked out once they have stopped trying. Until then there is only doubt.
+		stoppedTrying := j.now-failures.last >= limits.LockoutSeconds
 		if stoppedTrying {
 			r.lockedOut = true
 		}

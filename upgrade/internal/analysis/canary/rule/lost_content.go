@@ -143,23 +143,25 @@ func newHabitCheck(old Profile, revision int) habitCheck {
 	return h
 }
 
-// add checks the response that was inspected in the second now, if c has one, for the route's habits. While the
-// application is starting, a response can show a habit, but the evidence that one is lost does not accumulate.
+// add checks the response that was inspected in the second now, if c has one, for the route's habits: the traits that
+// the previous binary's responses usually had. While the application is starting, a response can show a habit, but the
+// evidence that one is lost does not accumulate.
 func (h *habitCheck) add(now int, c traffic.Counts, starting bool) {
+	// h.byContent means that the baseline is from an older library version, and that its only habit is to have a body.
 	if h.byContent && c.Content {
-		// A baseline of an older library version has a single habit, the body. It has been shown, so the check ends.
-		*h = newHabitCheck(Profile{}, asDelivered)
+		*h = newHabitCheck(Profile{}, asDelivered) // that habit has been shown, so continue with a check of no habits
 	}
 	if c.Outline == nil {
 		return // no response was inspected in this second
 	}
 	if h.byContent && !c.Empty {
-		return // by the rules of the older library version, the response was not empty
+		return // with such a baseline, only an empty response is evidence
 	}
 	h.count(c.Outline)
 
-	// h.responses counts the responses that are evidence of a loss. The count restarts while nothing is lost, because a
-	// key that appears late needs its own evidence of being empty.
+	// h.responses counts the responses that are evidence of a loss, from the second h.first to h.last. The count
+	// restarts if nothing was lost before this response, because a key that appears late needs its own evidence of
+	// being empty.
 	if starting || h.loss == "" || h.responses == 0 {
 		h.responses = 0
 		h.first = now
@@ -180,9 +182,11 @@ func (h *habitCheck) count(o *traffic.Outline) {
 	}
 	h.countEmptyLists(o)
 
-	// A response that was cut in the value of a key hides that value. A baseline of an older library version has only
-	// guessed the value at its own cut, so that key counts as cut too.
+	// Only the start of a long response is inspected. If it was cut in the value of a key, that value is hidden.
 	h.countCut(o.CutKey)
+
+	// A baseline of an older library version has only guessed the value of the key at which it would have cut this
+	// response, so that value counts as hidden too.
 	if h.guessed && o.BaselineCutKey != o.CutKey {
 		h.countCut(o.BaselineCutKey)
 	}
@@ -236,12 +240,12 @@ func (h *habitCheck) lacks(t traffic.Trait) bool {
 }
 
 // describeLoss says which habits are missing so far. It returns "" if none are, or only a few keys, which a release may
-// have removed or renamed on purpose. JSON counts only if most responses were readable.
+// have removed or renamed on purpose.
 func (h *habitCheck) describeLoss() string {
 	var had, lost [traffic.Kinds]int
 	for habit := range h.shown {
 		had[habit.Kind()]++
-		if h.lacks(habit) {
+		if h.lacks(habit) { // a JSON habit can be lacking only if most responses were readable
 			lost[habit.Kind()]++
 		}
 	}
@@ -254,7 +258,7 @@ func (h *habitCheck) describeLoss() string {
 		return "sends another Content-Type"
 	case lost[traffic.HasValue] > 0:
 		return "sends only null or empty values for " + countKeys(lost[traffic.HasValue])
-	case 2*lost[traffic.HasKey] > had[traffic.HasKey]:
+	case 2*lost[traffic.HasKey] > had[traffic.HasKey]: // more than half of the keys
 		return fmt.Sprintf("no longer sends %d of %s", lost[traffic.HasKey], countKeys(had[traffic.HasKey]))
 	}
 	return ""

@@ -129,10 +129,10 @@ func (p position) variableValues(full bool) []string {
 	for word, v := range p {
 		if v.sum.Seconds <= 1 {
 			usedOnce = append(usedOnce, word)
-			arrivalTimes[v.sum.Idle] = true
+			arrivalTimes[v.sum.Idle] = true // the seconds since its only use show when the value arrived
 		}
 	}
-	if len(arrivalTimes) < newValues {
+	if len(arrivalTimes) < newValues { // too few different times for a variable
 		return nil
 	}
 	return usedOnce

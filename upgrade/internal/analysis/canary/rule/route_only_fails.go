@@ -65,19 +65,19 @@ func (s *failureStreak) hangs() bool {
 	return 10*waiting > s.counts.Begun
 }
 
-// judge tests whether a route's streak of consecutive failures is too long to be chance, given old, the previous
-// binary's profile of the route. If so, the verdict is Failed when the streak began with the restart (no success after
-// the second onsetEnd), and otherwise Degraded. A shorter streak that began with the restart is Doubt. what is the
-// start of the finding's text.
+// judge returns the finding about a route's streak of consecutive failures. old is the previous binary's profile of the
+// route, and what is the start of the finding's text. now and onsetEnd count seconds, like Judge.now.
 func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) Finding {
 	if s.failedSeconds == 0 {
 		return Finding{}
 	}
 
 	length := time.Duration(now-s.first+1) * time.Second
-	if !s.conclusive {
+	if !s.conclusive { // a streak that was once too long to be chance stays conclusive
 		s.conclusive = s.isBeyondChance(length, &old)
 	}
+
+	// A success up to the second onsetEnd does not show that the new binary has ever worked.
 	beganWithRestart := s.lastGood <= onsetEnd && !old.alreadyFailing()
 
 	if !s.conclusive {
