@@ -36,8 +36,8 @@ func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	return s.RestoreAll(ctx, syncDir)
 }
 
-// RestoreAll reinstalls the previous versions of the extra files that were replaced with the binary, and then the
-// previous binary. The last rename is durable only if syncDir is set.
+// RestoreAll reinstalls the previous versions of the companions (the extra files that were replaced with the binary),
+// and then the previous binary. The rename of the binary is durable only if syncDir is set.
 func (s *swap) RestoreAll(ctx context.Context, syncDir bool) error {
 	changed := false
 	for _, companion := range s.companions {
@@ -49,6 +49,7 @@ func (s *swap) RestoreAll(ctx context.Context, syncDir bool) error {
 			continue // the companion has since been removed, so the server does not need it
 		}
 
+		// A companion that has no previous version (ErrNotExist) stays as it is.
 		restored, err := s.restoreFile(ctx, companion, companion.PreviousPath())
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("companion %s: %w", companion.Base(), err)
@@ -72,35 +73,36 @@ func (s *swap) RestoreAll(ctx context.Context, syncDir bool) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// restoreFile atomically installs the file from at p.Path, by renaming a hard link or copy of it. On a full disk it
-// renames the file itself. It reports false if the file is already installed.
-func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) (bool, error) {
-	previous, err := s.fs.Lstat(from)
+// restoreFile atomically installs the file source at p.Path, and reports whether that was necessary. It renames a hard
+// link or copy of source, so that source stays too, unless the disk is full.
+func (s *swap) restoreFile(ctx context.Context, p binfile.Program, source string) (bool, error) {
+	sourceInfo, err := s.fs.Lstat(source)
 	if err != nil {
 		return false, err
 	}
-	now, exists, err := s.lstat(p.Path)
+	installed, exists, err := s.lstat(p.Path)
 	if err != nil {
 		return false, err
 	}
-	if exists && now.Same(previous) { // a rename between two names of one file does nothing
+	if exists && installed.Same(sourceInfo) { // a rename between two names of one file does nothing
 		return false, nil
 	}
 
+	// Link or copy source to a temporary name.
 	if err := s.remove(p.NextPath()); err != nil {
 		return false, err
 	}
-	err = s.fs.Link(from, p.NextPath())
+	err = s.fs.Link(source, p.NextPath())
 	if linkRefused(err) {
-		err = s.copyFile(ctx, p, from, p.NextPath())
+		err = s.copyFile(ctx, p, source, p.NextPath())
 	}
 
 	switch {
 	case err == nil:
 		err = s.fs.Rename(p.NextPath(), p.Path)
 	case durable.IsNoSpace(err):
-		// There is no space for a second name, so the file gives up the one it has.
-		err = s.fs.Rename(from, p.Path)
+		// There is no space for the temporary name, so move source itself.
+		err = s.fs.Rename(source, p.Path)
 	}
 	if err != nil {
 		return false, errors.Join(err, s.remove(p.NextPath()))
@@ -108,33 +110,33 @@ func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) 
 	return true, nil
 }
 
-// sweep removes temporary files that do not belong to a complete, pending preparation.
+// sweep removes the temporary files of a preparation, except those that are complete and still wait to be installed.
 func (s *swap) sweep(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 
-	l, err := s.loadList()
+	list, err := s.loadList() // names the prepared files
 	if err != nil {
 		return err
 	}
-	if l == nil || !l.Complete {
-		return s.clear(s.listedFiles(l))
+	if list == nil || !list.Complete { // no preparation has completed, so all temporary files are leftovers
+		return s.clear(s.listedFiles(list))
 	}
 
-	pending, err := s.anyAwaitsRename(l)
+	pending, err := s.anyAwaitsRename(list)
 	if err != nil {
 		return err
 	}
 	if pending {
-		return s.sweepUnlisted(l)
+		return s.sweepUnlisted(list)
 	}
 
 	// The preparation was committed or discarded, and only its list was left to remove.
-	if err := s.finishRotation(l); err != nil {
+	if err := s.finishRotation(list); err != nil {
 		return err
 	}
-	return s.clear(s.listedFiles(l))
+	return s.clear(s.listedFiles(list))
 }
 
 // anyAwaitsRename reports whether any prepared file of l has yet to be installed.

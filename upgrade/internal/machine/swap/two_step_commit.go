@@ -37,23 +37,24 @@ func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 }
 
 // restamp refreshes the stamp (inode, size and times) of the prepared file f, so that Replace can trust the file
-// without rereading it. before is the stamp taken before the file was last verified, and must still match.
-func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) error {
+// without rereading it. verified is the stamp taken before the file was last verified, and must still match.
+func (s *swap) restamp(ctx context.Context, f *listFile, verified binfile.Stamp) error {
 	path := s.sibling(f.Name).NextPath()
 	for try := 0; ; try++ {
-		next, err := s.fs.Lstat(path)
+		info, err := s.fs.Lstat(path)
 		if err != nil {
 			return err
 		}
-		if !before.File(next) {
+		if !verified.File(info) { // the inode, size or modification time differs
 			return fmt.Errorf("%s: %w", path, ErrChanged)
 		}
 
-		// Settled clears a ctime that is too recent to reveal a further change. In that case, wait and try once more.
+		// Settled clears the ctime (Changed) if it is too recent to reveal a further change. Such a stamp is still
+		// safe, but makes Replace reread the file. To avoid that, wait and try once more.
 		now := time.Now()
-		f.Next = binfile.StampOf(next).Settled(now)
+		f.Next = binfile.StampOf(info).Settled(now)
 		settled := !f.Next.Changed.IsZero()
-		inFuture := now.Before(next.Changed) // waiting would not help
+		inFuture := now.Before(info.Changed) // waiting would not help
 		if settled || inFuture || try > 0 {
 			return nil
 		}

@@ -15,15 +15,15 @@ func Exchange(e *Executable, ctx context.Context, p Pair) error {
 	return e.do("restore", func(s *swap) error { return s.exchange(ctx, p) })
 }
 
-// exchange undoes a rollback from p.Old to p.New. It reinstalls p.Old and, if possible, keeps p.New as the previous
-// binary.
+// exchange undoes a rollback. It reinstalls the binary that ran before the rollback (p.Old). If possible, it keeps the
+// rollback's target (p.New) as the previous binary.
 func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 
 	installed, originErr := s.origin(ctx, s.binary.Path, p)
-	if originErr == nil && installed == OldBinary { // an interrupted call has already restored it
+	if originErr == nil && installed == OldBinary { // an interrupted call has already undone the rollback
 		_, err := s.keepTarget(ctx, p)
 		return err
 	}
@@ -34,10 +34,11 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 		return s.restore(ctx, syncDir) // reports the missing binary
 	}
 
+	// Set the rollback's target aside, provided that the installed binary could be examined.
 	isSetAside := originErr == nil && s.SetAside(ctx) == nil
 	if !isSetAside {
-		// Serving again matters more than keeping p.New, so just restore p.Old. First remove the binary's temporary
-		// link, which would signal that all files were set aside.
+		// Serving again matters more than keeping the target, so just undo the rollback. First remove the binary's
+		// temporary link, which would signal that all files were set aside.
 		if err := s.remove(binfile.KeptPath(s.binary)); err != nil {
 			return err
 		}
@@ -148,20 +149,20 @@ func KeepTarget(e *Executable, ctx context.Context, p Pair) (bool, error) {
 	return kept, s.wrap(err)
 }
 
-// keepTarget finishes undoing a rollback to p.New, once p.Old is installed again. It reports whether p.New is now kept
-// as the previous binary, so that the rollback can be tried again.
+// keepTarget finishes undoing a rollback, once the binary from before that rollback is installed again. It reports
+// whether the rollback's target (p.New) is now kept as the previous binary, so that the rollback can be tried again.
 func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
-	l, err := s.loadList()
+	list, err := s.loadList()
 	if err != nil {
 		return false, err
 	}
-	if l != nil && l.Complete && l.Back { // the rollback's Commit was interrupted before its last step
+	if list != nil && list.Complete && list.Back { // the rollback's Commit was interrupted before its last step
 		if err := s.discard(ctx); err != nil {
 			return false, err
 		}
 	}
 
-	// If p.New is still set aside under its temporary name, rotate the files to their previous paths.
+	// If the target (NewBinary) is still set aside under its temporary name, rotate the files to their previous paths.
 	aside, err := s.origin(ctx, binfile.KeptPath(s.binary), p)
 	if err != nil {
 		return false, err
@@ -176,8 +177,8 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 		}
 	}
 
-	kept, err := s.origin(ctx, s.binary.PreviousPath(), p)
-	return kept == NewBinary, err
+	previous, err := s.origin(ctx, s.binary.PreviousPath(), p)
+	return previous == NewBinary, err
 }
 
 // sameOrEqual reports whether a and b are links to one file, or have equal content, mode and capabilities.

@@ -22,12 +22,12 @@ func LockStarts(p binfile.Program) (unlock func(), err error) {
 
 	err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 
-	// unlock removes the file. If that has happened since the open above, the new lock is on a file without a name,
-	// and blocks nobody.
+	// The last holder removes the file when it unlocks. If it did so between our open and our lock, we have locked a
+	// file without a name, which blocks nobody.
 	held, _ := f.Stat()
 	named, _ := os.Lstat(path)
 	removedByLastHolder := err == nil && !os.SameFile(held, named)
-	if errors.Is(err, unix.EAGAIN) || removedByLastHolder {
+	if errors.Is(err, unix.EAGAIN) || removedByLastHolder { // EAGAIN means that another process holds the lock
 		err = errors.New("another put-back is running; wait until it has finished")
 	}
 	if err != nil {

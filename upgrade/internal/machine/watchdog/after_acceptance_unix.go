@@ -82,6 +82,7 @@ func (w *watchdog) restart(how string, killed bool) int {
 	}
 	state := started.Journal.Now() // a snapshot, which does not count this exit
 
+	// A last voter that has crashed on a log entry of the new leader escapes by installing its prepared binary.
 	if started.CrashedInApply() && !w.stoppedOnRequest() {
 		return w.escape(started)
 	}
@@ -92,7 +93,9 @@ func (w *watchdog) restart(how string, killed bool) int {
 		return 0
 	}
 
-	if !state.Bakes() { // a turn or put-back has changed the files, so the next start handles the exit
+	if !state.Bakes() {
+		// The exit does not count against the bake time here. If a turn or put-back has changed the files, the next
+		// start handles the exit.
 		return w.restartWithoutRollback(ctx, started, state, how, nil)
 	}
 	return w.recoverFromCrash(ctx, started, state, how)
@@ -188,22 +191,21 @@ func (w *watchdog) execInstalled(ctx context.Context, started *guard.Started, ob
 
 	env := w.env
 	if observed {
-		successor, err := Start(ctx, started, w.Config)
+		nextWatchdog, err := Start(ctx, started, w.Config)
 		if err != nil {
 			w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
 		} else {
-			// put-back finds the watchdog by this PID.
-			_ = started.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = successor.PID })
-			env = append(env, linkEntry(started, successor))
+			// The put-back command finds the watchdog by this PID.
+			_ = started.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = nextWatchdog.PID })
+			env = append(env, linkEntry(started, nextWatchdog))
 		}
 	}
 
-	// If no exec takes place, Over dismisses the new watchdog.
 	if w.stoppedOnRequest() {
-		started.Watchdog.Over()
+		started.Watchdog.Over() // dismisses the next watchdog, if there is one
 		return 0
 	}
 	err := started.ExecAgain(append(env, w.lent.passOnExec()...)) // returns only if it fails
-	started.Watchdog.Over()
+	started.Watchdog.Over()                                       // the next watchdog has nothing to monitor
 	return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, err))
 }

@@ -146,17 +146,18 @@ func (w *watchdog) overdue(tick time.Duration) bool {
 // handleMessage processes one message from the server, and reports whether the watchdog should exit.
 func (w *watchdog) handleMessage(m message) (over bool) {
 	switch m.Message {
-	case guard.MsgSockets:
+	case guard.MsgSockets: // the server lends its sockets, which replace any earlier ones
 		w.lent.release()
 		w.lent = m.lent
 
 	case guard.MsgExec:
-		// Forget what the old binary has announced. The deadline needs no margin for the new binary to roll itself
-		// back, because it cannot do so before Boot.
+		// The server switches to the new binary, so forget what the old one has announced.
 		w.execed = true
 		w.booted = false
 		w.reportsClosed = false
 		w.beats = false
+
+		// Restart the deadline. It needs no margin for the new binary to roll itself back, which requires Boot.
 		w.allow(w.Confirm)
 
 	case guard.MsgReportsClosed:
@@ -167,7 +168,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		if w.reportsClosed { // the server needs to know which sockets to report
 			w.lent.sendInodes(w.link)
 		}
-		w.allow(w.Confirm + w.margin())
+		w.allow(w.Confirm + w.margin()) // the margin lets the binary roll itself back first
 
 	case guard.MsgExtend:
 		w.allow(w.Confirm + w.margin())
@@ -182,7 +183,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		if m.Message == guard.MsgHeartbeatsOn {
 			w.beats = true
 		}
-		w.left = w.frozenLimit()
+		w.left = w.frozenLimit() // the time until the next heartbeat is overdue
 
 	case guard.MsgDismiss:
 		w.lent.release() // first, because the server may exit as soon as the link closes

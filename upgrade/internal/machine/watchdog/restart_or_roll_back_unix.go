@@ -24,26 +24,26 @@ func (w *watchdog) handleTimeout() int {
 		return 0
 	}
 
-	_, f, err := w.inspect()
+	_, found, err := w.inspect()
 	if err != nil {
 		return w.logError(fmt.Errorf("it timed out, and is left running: %w", err))
 	}
-	if f.Recovery() != journal.StartRollsBack {
+	if found.Recovery() != journal.StartRollsBack {
 		return 0
 	}
 
-	why := journal.CauseUnready.Failure("did not become ready within %v", w.Confirm)
+	failure := journal.CauseUnready.Failure("did not become ready within %v", w.Confirm)
 	advice := guard.MoreTime
-	if w.booted {
-		why = journal.CauseOther.Failure("was not confirmed within %v of its start, and hung", w.Confirm)
+	if w.booted { // after Boot, the binary would have rolled itself back by now unless it hangs
+		failure = journal.CauseOther.Failure("was not confirmed within %v of its start, and hung", w.Confirm)
 		advice = ""
 	}
 
-	if err := w.kill(why.Why); err != nil {
+	if err := w.kill(failure.Why); err != nil {
 		return w.logError(err)
 	}
 	const killed = true
-	return w.recoverServer(why.Reword("%s%s", why.Why, advice), killed)
+	return w.recoverServer(failure.Reword("%s%s", failure.Why, advice), killed)
 }
 
 // kill kills the server and waits for its death. why describes the server's failure, for the error message.
@@ -57,29 +57,30 @@ func (w *watchdog) kill(why string) error {
 	return nil
 }
 
-// inspect reads the journal and the installed binary, and returns the facts that decide on a rollback. It pretends that
-// the new binary has used up its allowed starts, since the watchdog rolls back at the first failure.
+// inspect reads the journal and the installed binary, and returns the facts that decide on a rollback.
 func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
-	s := guard.NewStarted(w.id)
-	s.Back = w.back
-	s.Start = w.start
-	p, err := binfile.At(w.binary)
+	started := guard.NewStarted(w.id)
+	started.Back = w.back
+	started.Start = w.start
+	binary, err := binfile.At(w.binary)
 	if err != nil {
-		return s, journal.Found{}, err
+		return started, journal.Found{}, err
 	}
-	s.Program = p
+	started.Program = binary
 
-	j, err := s.Journal.Open(p)
+	state, err := started.Journal.Open(binary)
 	if err != nil {
-		return s, journal.Found{}, err
+		return started, journal.Found{}, err
 	}
 
-	if j.Guard != nil { // without a supervisor, there are no further starts
-		j.Starts = max(j.Starts, j.Guard.Limit)
+	// Without a supervisor there are no further starts, and the watchdog rolls back at the first failure. So pretend
+	// that the new binary has used up its allowed starts.
+	if state.Guard != nil {
+		state.Starts = max(state.Starts, state.Guard.Limit)
 	}
 	const unfit = false // the self-check does not apply to the watchdog
-	f, err := s.Look(j, unfit)
-	return s, f, err
+	found, err := started.Look(state, unfit)
+	return started, found, err
 }
 
 // recoverServer handles the server's death during a trial: it rolls back if possible, and then execs the installed

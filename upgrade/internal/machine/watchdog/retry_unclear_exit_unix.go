@@ -34,26 +34,28 @@ func (w *watchdog) deservesSecondStart(s *guard.Started) bool {
 	return false
 }
 
-// startAgain gives the binary on trial a second start, under a new watchdog. why describes how the first start has
-// ended, which does not count toward the start limit. If startAgain returns, the result is this watchdog's exit status.
-func (w *watchdog) startAgain(s *guard.Started, why journal.Failure) int {
+// startAgain gives the binary on trial a second start, under a new watchdog. failure describes how the first start has
+// ended. If startAgain returns, the result is this watchdog's exit status.
+func (w *watchdog) startAgain(s *guard.Started, failure journal.Failure) int {
 	config := w.Config
 	config.Second = true
-	successor, err := Start(context.Background(), s, config)
+	nextWatchdog, err := Start(context.Background(), s, config)
 	if err != nil {
 		w.logError(fmt.Errorf("it gets no second start, for lack of a watchdog: %w", err))
 		w.Second = true // makes recoverServer roll back, rather than call startAgain once more
 		const killed = false
-		return w.recoverServer(why, killed)
+		return w.recoverServer(failure, killed)
 	}
 
-	w.log("it " + why.Why + "; the watchdog starts it once more, and rolls back if it exits again")
-	_ = s.Journal.Edit(func(j *journal.Journal) { j.Starts = max(0, j.Starts-1) }) // at worst, it stays counted
+	w.log("it " + failure.Why + "; the watchdog starts it once more, and rolls back if it exits again")
+
+	// The first start does not count toward the start limit. If this edit fails, it merely stays counted.
+	_ = s.Journal.Edit(func(j *journal.Journal) { j.Starts = max(0, j.Starts-1) })
 
 	// Pass the sockets to the new watchdog: linkEntry calls Lend.
-	successor.Lend = w.lent.lendOn
-	env := append(w.env, linkEntry(s, successor))
-	w.lent.reportClosed(successor)
+	nextWatchdog.Lend = w.lent.lendOn
+	env := append(w.env, linkEntry(s, nextWatchdog))
+	w.lent.reportClosed(nextWatchdog)
 
 	if w.stoppedOnRequest() {
 		s.Watchdog.Over() // dismisses the new watchdog

@@ -80,13 +80,13 @@ func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 
 	stoppedBySignal := signaled && (sig == unix.SIGHUP || isStopSignal(sig))
 	killed := signaled && sig == unix.SIGKILL
-	fatalSignal := signaled && !killed
-	hangUpAge := died.Sub(l.hangUp()) // negative if the SIGHUP came after the exit
+	crashedBySignal := signaled && !killed // such as SIGSEGV; the first case below takes the stop signals
+	hangUpAge := died.Sub(l.hangUp())      // negative if the SIGHUP came after the exit
 
 	switch {
 	case stoppedBySignal:
 		return true
-	case fatalSignal || code == panicked:
+	case crashedBySignal || code == panicked:
 		// A crash counts as requested only right after a stop signal.
 		return l.stopAge(died) < reactionTime
 	case l.stopAge(died) < shutdownTime:
@@ -101,6 +101,8 @@ func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 		// An orderly exit may be the end of a graceful shutdown that SIGHUP began.
 		return hangUpAge < shutdownTime
 	}
+
+	// An exit with an error counts as requested only right after a SIGHUP.
 	return hangUpAge < reactionTime
 }
 

@@ -191,36 +191,36 @@ const maxUnseen = 10
 // do not report this. If the server's sockets cannot be inspected, it closes all copies once the server has reached
 // Boot.
 func (w *watchdog) releaseClosed() {
-	s := w.lent
-	if s == nil || !w.execed || w.reportsClosed {
+	copies := w.lent
+	if copies == nil || !w.execed || w.reportsClosed {
 		return
 	}
 
-	var held []uint64
-	for _, lent := range s.sockets {
+	var heldInodes []uint64
+	for _, lent := range copies.sockets {
 		if lent.fd >= 0 {
-			held = append(held, lent.inode)
+			heldInodes = append(heldInodes, lent.inode)
 		}
 	}
-	if len(held) == 0 {
+	if len(heldInodes) == 0 {
 		return
 	}
 
-	closed, known := s.server.Closed(held)
-	if known {
-		s.unseen = 0
+	closedInodes, inspected := copies.server.Closed(heldInodes)
+	if inspected {
+		copies.unseen = 0
 	} else {
-		s.unseen++
+		copies.unseen++ // counts the consecutive failures to inspect the server
 	}
 
-	for n, lent := range s.sockets {
-		if slices.Contains(closed, lent.inode) {
-			s.close(n)
+	for n, lent := range copies.sockets {
+		if slices.Contains(closedInodes, lent.inode) {
+			copies.close(n)
 		}
 	}
 
-	// The server cannot be inspected, and a copy might block an address that it has given up.
-	if w.booted && s.unseen > maxUnseen {
-		s.release()
+	// If the inspection keeps failing, close all copies: one might block an address that the server has given up.
+	if w.booted && copies.unseen > maxUnseen {
+		copies.release()
 	}
 }

@@ -43,7 +43,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 		dir = "" // use the current directory
 	}
 	env := startup.Environ()
-	line, err := json.Marshal(setup{
+	encodedSetup, err := json.Marshal(setup{
 		Config:   c,
 		Identity: s.Identity,
 		Program:  []byte(s.Program.Path),
@@ -84,7 +84,8 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	startup.AddChild(pid)
 
 	link := guard.NewLink(ourEnd, pid)
-	if err := sendSetup(ctx, link, line); err != nil {
+	if err := sendSetup(ctx, link, encodedSetup); err != nil {
+		// The watchdog has not become ready, so kill it, and wait for its exit.
 		_ = unix.Kill(pid, unix.SIGKILL)
 		link.File.Close()
 		<-link.Ended
@@ -225,7 +226,8 @@ func watch(back guard.RestoreFunc, spec string) int {
 		w.noteExit = crashlog.AwaitExit(binfile.Program{Path: w.binary})
 	}
 
-	// The name would be "exe". Unlike /proc/self/comm, this file stays writable if core dumps are forbidden.
+	// Name this process after the server's binary; it would otherwise be listed as "exe". Unlike /proc/self/comm, the
+	// task's file stays writable if core dumps are forbidden.
 	_ = os.WriteFile("/proc/self/task/"+strconv.Itoa(os.Getpid())+"/comm", []byte(filepath.Base(w.binary)), 0)
 	w.reportHiddenServer()
 	w.reportEarlyJobs()

@@ -88,7 +88,7 @@ func (i *Installation) name(ctx context.Context) string {
 }
 
 // loadSharedName reads the name of the cluster or fleet from the record into i.shared. If the record has none, it
-// stores a new one.
+// stores a new one where that is safe. It does nothing for a standalone server.
 func (i *Installation) loadSharedName(ctx context.Context) {
 	if i.Fleet != "" {
 		i.loadOrStoreName(ctx, deriveName(i.Fleet, rand.Text()))
@@ -101,12 +101,13 @@ func (i *Installation) loadSharedName(ctx context.Context) {
 	}
 	i.last = clusterName(members) // the fallback until a name is stored
 
-	// A cluster stores its name only after its first run. Until then it may have members without this library, which
-	// could not read the write.
+	// Store the name if the cluster has had a run.
 	if run, _, _ := i.Store.Load(ctx, tracking.KeyRun); len(run) > 0 {
 		i.loadOrStoreName(ctx, i.last)
 		return
 	}
+
+	// Before its first run, a cluster may have members without this library, which could not read a write. Only read.
 	stored, _, _ := i.Store.Load(ctx, installationKey)
 	_ = json.Unmarshal(stored, &i.shared)
 }

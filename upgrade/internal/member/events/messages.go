@@ -25,6 +25,7 @@ func messagesOf(run *tracking.Run, now time.Time) (all []message, due time.Durat
 		all = append(all, haltMessage(run))
 	}
 
+	// Announce the result, unless the run was discarded (None), or the application has received it already (Told).
 	ending, ended := run.Ending()
 	if ended && run.Status != tracking.None && run.Told != ending.ID {
 		all = append(all, message{ID: ending.ID, End: &ending})
@@ -82,10 +83,11 @@ func pausedMessage(run *tracking.Run, title string) message {
 	return noticeMessage(run, "upgrade.waiting", reasons.Paused, stamp(run.PausedAt), run.PausedAt, text)
 }
 
-// alarmMessages returns the notifications about the canary analysis: the last alarm of run that has ended, its current
-// alarm, and the alarms that it has taken over from earlier runs.
+// alarmMessages returns the notifications about alarms of the canary analysis.
 func alarmMessages(run *tracking.Run) []message {
 	var all []message
+
+	// Report the most recent end of an alarm in the transcript.
 	for _, line := range slices.Backward(run.Log) {
 		if line.Type == decide.LineAlarmEnded {
 			all = append(all, noticeMessage(run, line.Type, "", stamp(line.At), line.At, line.Text))
@@ -93,11 +95,12 @@ func alarmMessages(run *tracking.Run) []message {
 		}
 	}
 
-	if current := run.Analyzed(); current.Alarm != "" {
-		all = append(all, alarmMessage(run, current))
+	// Report the alarm that this run's own analysis has raised.
+	if analysis := run.Analyzed(); analysis.Alarm != "" {
+		all = append(all, alarmMessage(run, analysis))
 	}
 
-	// An earlier alarm keeps the notification ID that it had in its own run.
+	// Report the alarms taken over from earlier runs. Each keeps the notification ID that it had in its own run.
 	for _, earlier := range run.Alarms {
 		itsRun := tracking.Run{
 			ID:      earlier.Of,

@@ -76,26 +76,26 @@ func New(c Config) *Notifier {
 // Observe queues the notifications about v.Run in the outbox, if this member is the coordinator. It returns how soon
 // the loop has to observe again; 0 if it need not.
 func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Duration) {
-	now := observation{
+	current := observation{
 		run:      v.Run.ID,
 		notified: v.Run.Told,
 		status:   v.Run.Status,
 		leads:    v.Leads(),
 		poll:     pollPerMember * time.Duration(max(10, len(v.Members))),
 	}
-	previous := n.seen.Swap(&now)
-	changed := previous == nil || *previous != now
+	previous := n.seen.Swap(&current)
+	changed := previous == nil || *previous != current
 
 	// Wake the goroutine that delivers if anything has changed. While a run can be started, the coordinator also wakes
 	// it every time: any member may refuse a start, which adds a message to the outbox but leaves the run unchanged.
-	startable := now.status == tracking.Staged || now.status == tracking.Failed
-	mustLookForRefusals := now.leads && startable
+	startable := current.status == tracking.Staged || current.status == tracking.Failed
+	mustLookForRefusals := current.leads && startable
 	if changed || mustLookForRefusals {
 		n.wake()
 	}
 
 	messages, due := messagesOf(&v.Run, v.Now)
-	if now.leads {
+	if current.leads {
 		n.enqueue(ctx, messages...)
 	}
 	if n.c.Notify == nil {
@@ -105,7 +105,7 @@ func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Durati
 	// While a message is undelivered, poll whether this member has become the coordinator.
 	resultUndelivered := n.c.Ended != nil && slices.ContainsFunc(messages, func(m message) bool { return m.End != nil })
 	if n.pending.Load() || resultUndelivered {
-		due = decide.Soonest(due, now.poll)
+		due = decide.Soonest(due, current.poll)
 	}
 	return due
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// MeasureStart waits until this process has caught up with its cluster and is first healthy, or ctx is done. It stores
-// the time since begin, the start of the process, unless that is zero. Call it once.
+// MeasureStart waits until this process has caught up with its cluster and is first healthy, or ctx is done, and stores
+// how long that took. begin is when the process started. If begin is zero, nothing is measured. Call it once.
 func (m *Monitor) MeasureStart(ctx context.Context, begin time.Time) {
 	for attempt := 0; !m.catchUp(ctx); attempt++ {
 		if wait.For(ctx, backoff.Delay(attempt, 50*time.Millisecond, time.Second)) != nil {

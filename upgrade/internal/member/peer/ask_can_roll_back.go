@@ -24,7 +24,7 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 	defer cancel()
 
 	opt := api.CheckOptions{Here: true, Skip: l.Skip, Rollback: to, RestoreData: l.RestoreData}
-	onlyVoter := v.OnlyVoter(l.Forget)
+	onlyVoter := v.OnlyVoter(l.Forget) // "" unless the exclusions leave exactly one of several voters
 	check := o.checker(ctx, v.Members, opt)
 	cannot = make([]*api.Refusal, len(v.Members))
 	o.each(v.Members, func(i int, m cluster.Member) {
@@ -41,11 +41,11 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 		// The member has given no verdict, and will run its checks only once the run has begun.
 		cannot[i] = rollbackObstacleInRecord(&v, id, to, l)
 
-		// The only voter that rolls back must transfer leadership to an excluded member. A library version that lacks
-		// the rollback check cannot do that either.
+		// If this member is the only voter that rolls back, it must transfer leadership to an excluded member. A
+		// library version that lacks the rollback check cannot do that either.
 		changesVersion := v.Reports[id].Version != to
 		if id == onlyVoter && changesVersion && lacksRollbackCheck(report, err) {
-			stuck = cannotTransferLeadership(id, to)
+			stuck = cannotTransferLeadership(id, to) // at most one member gets here, so there is no race
 		}
 	})
 
@@ -86,7 +86,7 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b trackin
 	// If only one voter rolls back, it must be able to transfer leadership to an excluded member. Its library version
 	// can do that if it supports the rollback check.
 	voter, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
-	if !found || len(cannot) == 0 {
+	if !found || len(cannot) == 0 { // there is no such single voter, or all members can roll back
 		return nil
 	}
 	id := string(voter.ID)

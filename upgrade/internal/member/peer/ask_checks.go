@@ -100,12 +100,12 @@ func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip 
 		// Describe the member as a Machine, so that its report yields the same results as the local checks would.
 		machine := precheck.Machine{Member: string(m.ID), Skip: skip}
 		report, err := o.awaitReadiness(ctx, m)
-		if err == nil {
+		if err == nil { // a member that has not answered gets no Ready function
 			machine.Ready = func(context.Context) error { return NotReady(report) }
 		}
 		byMember[i] = append(byMember[i], machine.RunOne(ctx, precheck.ServerReady))
 
-		if report.Journal != "" {
+		if report.Journal != "" { // the text of the member's error in reading its journal
 			machine.Journal = errors.New(report.Journal)
 			byMember[i] = append(byMember[i], machine.RunOne(ctx, precheck.Journal))
 		}

@@ -27,9 +27,9 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	answers := o.askUnhealthy(ctx, v, own)
+	answers := o.askUnhealthy(ctx, v, own) // in the order of v.Members
 
-	// Other views may share these.
+	// Copy the members and reports before changing them, because other views may share them.
 	v.Members = slices.Clone(v.Members)
 	v.Reports = maps.Clone(v.Reports)
 
@@ -38,12 +38,12 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 			continue
 		}
 
-		report := v.Reports[answer.Member]
+		inView := v.Reports[answer.Member] // the report in v, which the fresh answer updates
 		if answer.OnTrial {
 			// A member that is cut off from the cluster cannot write to the record that it is on trial.
-			report.Boot = answer.Boot
-			report.OnTrial = answer.Boot
-			v.Reports[answer.Member] = report
+			inView.Boot = answer.Boot
+			inView.OnTrial = answer.Boot
+			v.Reports[answer.Member] = inView
 		}
 		if !counts(answer) {
 			unseen = append(unseen, answer.Member)
@@ -51,11 +51,11 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 		}
 
 		v.Members[i].Healthy = true
-		report.Version = answer.Version
-		report.Program = answer.Program
-		report.Previous = answer.Previous
-		report.Revoked = answer.Revoked
-		v.Reports[answer.Member] = report
+		inView.Version = answer.Version
+		inView.Program = answer.Program
+		inView.Previous = answer.Previous
+		inView.Revoked = answer.Revoked
+		v.Reports[answer.Member] = inView
 	}
 	return unseen
 }

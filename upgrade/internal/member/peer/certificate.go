@@ -153,7 +153,7 @@ func (p Client) certificateInUse(ctx context.Context, m cluster.Member) (c Certi
 			state = tlsConn.ConnectionState()
 		}
 		if !conn.Reused || !state.HandshakeComplete {
-			break
+			break // the connection is new, or does not use TLS
 		}
 	}
 	return mostUrgentInSession(&state), state.DidResume

@@ -168,12 +168,12 @@ func (p *archiveReader) backOff(id string, err error) bool {
 func (p *archiveReader) open() error {
 	var lastErr error
 	for {
-		holders, position, err := p.holdersAndPosition()
+		holders, recordPosition, err := p.holdersAndPosition()
 		if err != nil {
 			lastErr = err
 		}
 
-		nextRound, err := p.tryHolders(holders)
+		backoffEnd, err := p.tryHolders(holders)
 		if p.body != nil { // a holder is sending
 			return nil
 		}
@@ -187,7 +187,9 @@ func (p *archiveReader) open() error {
 		if lastErr != nil && time.Since(p.lastProgress) >= reportAfter {
 			p.reportError(lastErr)
 		}
-		p.pause(position, nextRound)
+
+		// Wait until a holder's backoff ends, or the record changes, which may reveal another holder.
+		p.pause(recordPosition, backoffEnd)
 	}
 }
 

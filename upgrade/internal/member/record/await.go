@@ -112,7 +112,8 @@ func (c *Reader) awaitAnyChange(ctx context.Context, cancel context.CancelFunc) 
 		c.position = got.position
 		c.markStale(got.keys)
 	} else if ctx.Err() == nil {
-		// The store has failed, so changes may have been missed.
+		// Neither Wake nor the caller has ended the wait, since both end ctx. So the store has failed, and changes may
+		// have been missed.
 		c.Invalidate()
 	}
 	return woken

@@ -14,7 +14,7 @@ import (
 // FreezePlan writes the plan of v.Run, which fixes its rules and the current list of members. It does nothing if the
 // run already has a plan, or has been replaced.
 func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
-	plan := tracking.Plan{
+	newPlan := tracking.Plan{
 		Run:       v.Run.ID,
 		ID:        v.Run.Plan,
 		Rules:     v.Run.Rules,
@@ -29,19 +29,19 @@ func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 
 	// Another leader may have begun another run since v was read, so read the run again, after the plan. If it is still
 	// ours, the plan at rev is not that of a later run, and the swap below cannot overwrite one.
-	current, err := r.Run(ctx)
+	currentRun, err := r.Run(ctx)
 	if err != nil {
 		return err
 	}
-	stored, err := tracking.DecodePlan(data)
+	storedPlan, err := tracking.DecodePlan(data)
 	if err != nil {
 		return err
 	}
-	if stored.Run == v.Run.ID || current.ID != v.Run.ID {
+	if storedPlan.Run == v.Run.ID || currentRun.ID != v.Run.ID { // our run has a plan already, or has been replaced
 		return nil
 	}
 
-	data, err = plan.Encode()
+	data, err = newPlan.Encode()
 	if err != nil {
 		return err
 	}

@@ -75,20 +75,20 @@ const maxEditRetries = 10
 // tracking.ErrConflict if the Update has to start over with a full view.
 func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.View) (*tracking.Run, error)) error {
 	for range maxEditRetries {
-		now, err := r.ReadRun(ctx)
+		fresh, err := r.ReadRun(ctx)
 		if err != nil {
 			return err
 		}
-		if now.Rewound || now.Run.ID != v.Run.ID || now.Run.Status != tracking.Working {
-			break
+		if fresh.Rewound || fresh.Run.ID != v.Run.ID || fresh.Run.Status != tracking.Working {
+			break // more than the wave's progress has changed, so start over
 		}
 
-		v.Run = now.Run
-		v.Rev = now.Rev
-		v.Codec = now.Codec
+		v.Run = fresh.Run
+		v.Rev = fresh.Rev
+		v.Codec = fresh.Codec
 		next, err := edit(v)
 		if err != nil || next == nil {
-			// The reports in v are stale, and no request may be refused or ignored because of them.
+			// The edit may have refused or ignored the request only because the reports in v are stale, so start over.
 			break
 		}
 

@@ -38,7 +38,7 @@ func Of(names, servers []string) Layout {
 		if isServer {
 			layout.Servers = append(layout.Servers, name)
 		} else if !hasNamesake(name, plainDir, names) {
-			// A file named like one of the plain build is not unused: it replaces that one for its variant.
+			// The file is unused, because it is neither the server nor a variant's version of a plain build's file.
 			layout.Unused = append(layout.Unused, name)
 		}
 
@@ -51,7 +51,7 @@ func Of(names, servers []string) Layout {
 	slices.Sort(layout.Platforms)
 	layout.Platforms = slices.Compact(layout.Platforms)
 
-	// The variants are known only now. Their companion files are used too.
+	// The variants are known only now. The other files in their directories are companions, so take them off Unused.
 	layout.Unused = slices.DeleteFunc(layout.Unused, func(name string) bool {
 		dir, inBin := strings.CutPrefix(path.Dir(name), "bin/")
 		return inBin && slices.Contains(layout.Platforms, dir)

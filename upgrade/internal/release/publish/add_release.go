@@ -51,7 +51,7 @@ type Draft struct {
 // release with identical archives, Add only updates its notes and URLs.
 func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool, err error) {
 	manifest := &d.Manifest
-	published := f.Feed.Find(manifest.Version)
+	published := f.Feed.Find(manifest.Version) // the feed's existing entry; nil for a new release
 	if published != nil {
 		manifest.Version = published.Version // which may differ by a leading v
 	}
@@ -94,7 +94,7 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 		return r, true, nil
 	}
 
-	// The release was already published, so only its notes and URLs can change.
+	// The release was already published. Only its notes and URLs are updated from r, the entry built from the draft.
 	otherChannel := d.Channel != "" && !slices.Contains(published.Channels, d.Channel)
 	otherRollout := r.RolloutHours != 0 && r.RolloutHours != published.RolloutHours
 	if otherChannel || otherRollout {

@@ -45,8 +45,8 @@ func (f *Folder) Counter(v string, given uint64) (uint64, error) {
 	return counter, nil
 }
 
-// chooseCounter returns the counter that is derived from the version v, if the feed derives counters, and otherwise
-// given. given is 0 if the maintainer has made no choice.
+// chooseCounter returns the counter for the version v. If the feed has a CounterBase, the counter is derived from v.
+// Otherwise it is the maintainer's choice, given, which is 0 if there is none.
 func (f *Folder) chooseCounter(v string, given uint64) (uint64, error) {
 	counter := given
 	if base := f.Feed.CounterBase; base != nil {
@@ -65,7 +65,7 @@ func (f *Folder) chooseCounter(v string, given uint64) (uint64, error) {
 		}
 	}
 
-	if counter == 0 {
+	if counter == 0 { // it was neither derived nor given
 		return 0, counterRefusal("this feed was created with --counter, so each release needs one", "give --counter")
 	}
 	return counter, nil

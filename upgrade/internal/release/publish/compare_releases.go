@@ -114,7 +114,7 @@ func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) 
 // compareNewer adds a warning or note if the feed has releases with a higher counter than r, because servers that have
 // installed one of them never install r.
 func (f *Folder) compareNewer(r feed.Release) {
-	f.warnOfUnfixedWithdrawals(r)
+	f.warnOfUnfixedWithdrawals(r) // covers the newer releases that are withdrawn
 
 	// Among the releases after r that are not withdrawn, find the oldest, and the oldest in the channel of r.
 	var oldest, oldestInChannel *feed.Release

@@ -180,6 +180,8 @@ func (f *Folder) Release(version string) (*feed.Release, error) {
 // Save signs the feed with the next serial, and writes it.
 func (f *Folder) Save() error {
 	now := time.Now().UTC().Truncate(time.Second)
+
+	// Unless an expiry is configured, the feed is valid for as long as its last issue was.
 	lifetime := defaultLifetime
 	if !f.Feed.Issued.IsZero() {
 		lifetime = f.Feed.Expires.Sub(f.Feed.Issued)
@@ -192,6 +194,8 @@ func (f *Folder) Save() error {
 			f.warn("the feed keeps its previous validity period, which is less than a week: extend it with --expires")
 		}
 	}
+
+	// The serial always grows, and is at least the current Unix time.
 	f.Feed.Serial = max(f.Feed.Serial+1, uint64(now.Unix()))
 
 	file, err := f.signPruned()
@@ -203,7 +207,7 @@ func (f *Folder) Save() error {
 		return err
 	}
 
-	for _, id := range f.signers {
+	for _, id := range f.signers { // the keys that signed the last issue
 		if !slices.Contains(f.keyIDs(), id) {
 			f.warn("the key %s does not sign the feed any more: servers that trust no other key stop following it", id)
 		}

@@ -409,7 +409,8 @@ func (x *facts) whyNoStep() *tracking.Waiting {
 		}
 	}
 
-	// In these cases, the reason why there is no latest release also explains why there is no step.
+	// No step follows if the policy only notifies, nothing is newer, or the feed is unusable. whyNoLatest is then the
+	// reason; it is nil if there is a latest release.
 	if mode == api.AutoNotify || len(x.newer()) == 0 || x.whyFeedUnusable() != nil {
 		return whyNoLatest
 	}

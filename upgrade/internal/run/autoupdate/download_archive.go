@@ -50,9 +50,10 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 		return nil, fmt.Errorf("the update policy is off, so the feed is not read: %w", fs.ErrNotExist)
 	}
 
+	// The fleet's database holds the archives that members may still need.
 	inDatabase := slices.Contains(decide.NeededArchives(&run), string(d))
 	if !inDatabase {
-		// There is no other source, so even a slow host must do.
+		// The feed's host is the only source, so use it even if it is slow.
 		return f.download(ctx, d, func(int64, int64) {})
 	}
 
@@ -74,7 +75,7 @@ func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.Re
 
 	// Cancel the download unless it advances by a step in each stepTime. This uses cancellation, not a deadline: the
 	// download may poll the feed, and a poll that exceeds a deadline counts as failed, which blocks updates.
-	limited, cancel := context.WithCancel(ctx)
+	downloadCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timer := time.AfterFunc(stepTime, cancel)
 	defer timer.Stop()
@@ -86,15 +87,15 @@ func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.Re
 		}
 	}
 
-	body, err := f.download(limited, d, onProgress)
-	if err == nil || ctx.Err() != nil {
+	body, err := f.download(downloadCtx, d, onProgress)
+	if err == nil || ctx.Err() != nil { // the download has succeeded, or the caller has given up
 		return body, err
 	}
 
-	if limited.Err() != nil { // the timer has fired
+	if downloadCtx.Err() != nil { // the caller has not cancelled it, so the timer has
 		err = errSlowHost
 	}
-	if err != errNotInFeed {
+	if err != errNotInFeed { // the host is at fault, so avoid it for hostPause
 		now := time.Now()
 		f.hostFailed.Store(&now)
 	}

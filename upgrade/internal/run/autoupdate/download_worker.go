@@ -165,6 +165,8 @@ func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err
 	if err != nil {
 		return "", err
 	}
+
+	// The archive may be staged already. That does not count if the release was rolled back after j was requested.
 	if s.hasArchive(j.Digest) && !s.predatesRollback(&j) {
 		return s.run.ID, nil
 	}
@@ -206,9 +208,9 @@ func isTemporary(err error) bool {
 // skipsSpace reports whether skip, a list of skipped checks, includes the check of the store's free space.
 func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
 
-// prepareDownloadDir creates the download directory. It returns a refusal unless there is free space for the archive a
-// twice: for the download, of which a part may already be at path, and for the copy in the archive store.
-func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string) error {
+// prepareDownloadDir creates the directory for downloading entry to path. It returns a refusal if this member cannot
+// download, or lacks the free space. skip lists the checks to skip.
+func (f *Follower) prepareDownloadDir(path string, entry feed.Archive, skip []string) error {
 	err := errNoDir
 	if f.c.Dir != "" {
 		err = os.MkdirAll(f.c.Dir, 0o700)
@@ -218,9 +220,10 @@ func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string
 			Message: f.c.Self + " cannot download", Remedy: "see its log"}
 	}
 
-	need := 2 * a.Size
-	if info, err := os.Stat(path); err == nil {
-		need -= min(info.Size(), a.Size)
+	// The space must suffice for 2 files: the download, and its copy in the archive store.
+	need := 2 * entry.Size
+	if partial, err := os.Stat(path); err == nil {
+		need -= min(partial.Size(), entry.Size)
 	}
 	if space := precheck.CheckSpace(need, 2, f.c.Dir); space.Result == api.Fail && !skipsSpace(skip) {
 		return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: f.c.Self,

@@ -20,16 +20,16 @@ func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 		}
 
 		key := seenKey(release)
-		at := stored[key]
-		earliest := x.feed.Issued
-		if at.IsZero() { // the release is new
-			at = x.now
-		} else if at.Before(earliest) { // an earlier feed offered the release
-			earliest = at
+		since := stored[key]
+		lowerBound := x.feed.Issued // for the correction below: no release is seen before a feed offers it
+		if since.IsZero() {         // the release is new
+			since = x.now
+		} else if since.Before(lowerBound) { // an earlier feed offered the release
+			lowerBound = since
 		}
 
-		// Correct the time for steps of the wall clock, but never to before earliest or the release's publication.
-		seen[key] = latestOf(x.clock.Correct(at), earliest, release.Published)
+		// Correct the time for steps of the wall clock, but never to before lowerBound or the release's publication.
+		seen[key] = latestOf(x.clock.Correct(since), lowerBound, release.Published)
 
 		// This call only makes the clock remember the result, so that its age runs from now, even if the wall clock
 		// steps before the next round.

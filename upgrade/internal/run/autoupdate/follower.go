@@ -165,10 +165,11 @@ func (f *Follower) Run(ctx context.Context) {
 	defer f.stopWorker()
 
 	// Delay the first poll: a starting server has other work, and one in a crash loop must not flood the source.
-	pause := min(f.c.Interval, roundPause)
-	f.scheduleFirstPoll(pause)
+	defaultDelay := min(f.c.Interval, roundPause)
+	f.scheduleFirstPoll(defaultDelay)
 
-	timer := time.NewTimer(min(pause, 5*time.Second))
+	// The timer starts each round. The first round comes within five seconds, even if its poll is not due yet.
+	timer := time.NewTimer(min(defaultDelay, 5*time.Second))
 	defer timer.Stop()
 	for {
 		select {
@@ -182,7 +183,7 @@ func (f *Follower) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			f.c.Log.Warn("cannot follow the feed, retrying", "error", err)
 		}
-		timer.Reset(cmp.Or(delay, pause))
+		timer.Reset(cmp.Or(delay, defaultDelay))
 	}
 }
 
@@ -207,15 +208,15 @@ func jitter(d time.Duration) time.Duration { return d + rand.N(d/10+1) }
 // round runs one iteration of the loop. It polls the feed if that is due, manages this member's download, and updates
 // the status. On the leader it also applies the policy and sends notifications. It returns the delay until the next
 // round.
-func (f *Follower) round(loop context.Context) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(loop, roundTimeout)
+func (f *Follower) round(loopCtx context.Context) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(loopCtx, roundTimeout)
 	defer cancel()
 	s, err := f.loopSurvey(ctx)
 	if err != nil {
 		return 0, err
 	}
 
-	// Another fleet member has a newer feed, which this one can get only from the source.
+	// If another fleet member has reported a newer feed, poll now: this member can get it only from the source.
 	wasBehind := f.behind.Swap(false)
 	if wasBehind && s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
 		f.pollWithin(ctx, askTimeout)
@@ -224,7 +225,7 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 		}
 	}
 
-	f.reconcileWorker(loop, s.shared.Download) // a download outlives the round
+	f.reconcileWorker(loopCtx, s.shared.Download) // a download outlives the round
 
 	isPoller := f.shouldPoll(s)
 	if isPoller && f.pollDue() {
@@ -241,7 +242,7 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 	if s.view.Leads() {
 		err = f.lead(ctx, s)
 	}
-	standsInForLeader := isPoller && s.leaderFeed() == nil
+	standsInForLeader := isPoller && s.leaderFeed() == nil // no leader reports a feed
 	if s.view.Leads() || standsInForLeader {
 		f.notify(ctx, s, status)
 	}

@@ -40,7 +40,7 @@ func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
 // loadLocal brings the cached feed in line with this machine's state file, which holds the newest feed seen here. Only
 // the first call reads the file. The caller holds f.mu.
 func (f *Follower) loadLocal() {
-	// If an operator has deleted the file since it was written or read, discard the cached feed too.
+	// f.stored means that the file held the cached feed. If an operator has deleted the file since, discard that feed.
 	_, err := os.Stat(statePath(f.c.Dir))
 	deleted := f.stored && errors.Is(err, fs.ErrNotExist)
 	if deleted {
@@ -50,7 +50,7 @@ func (f *Follower) loadLocal() {
 		f.etag = ""
 	}
 
-	if f.loaded || f.c.Dir == "" {
+	if f.loaded || f.c.Dir == "" { // an earlier call has read the file, or there is none
 		return
 	}
 
@@ -60,7 +60,7 @@ func (f *Follower) loadLocal() {
 		f.local = localState{Notified: f.local.Notified}
 	}
 	f.own.CheckedAt = f.local.CheckedAt
-	f.stored = f.signed != nil
+	f.stored = f.signed != nil // readLocal has set f.signed if the file holds a feed
 }
 
 // readLocal reads the state file into f.local, and its verified feed into f.signed. The caller holds f.mu.
@@ -101,9 +101,9 @@ func (f *Follower) saveLocal() error {
 var errNoDir = errors.New("there is no directory for it: set FeedOptions.Dir")
 
 // accept verifies a feed from the source or from another member, and stores it unless it is older than the current one.
-// For a feed from a member, seen holds the times at which that member first saw each release. updateFirstSeen later
-// adds the times of releases that seen lacks. The error is an *api.Refusal.
-func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
+// For a feed from a member, peerSeen holds the times at which that member first saw each release. updateFirstSeen later
+// adds the missing times. The error is an *api.Refusal.
+func (f *Follower) accept(file []byte, peerSeen map[string]time.Time) error {
 	incoming, err := feed.Open(file, f.c.Product, f.c.Keys)
 	if err != nil {
 		return err
@@ -112,20 +112,20 @@ func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.loadLocal()
-	if f.signed != nil {
+	if f.signed != nil { // the current feed
 		if err := incoming.Follows(f.signed, statePath(f.c.Dir)); err != nil {
 			return err
 		}
 	}
 
-	firstSeen := f.mergeSeen(incoming, seen)
+	mergedSeen := f.mergeSeen(incoming, peerSeen)
 	sameFeed := f.signed != nil && f.signed.Serial == incoming.Serial
-	if sameFeed && f.stored && maps.Equal(firstSeen, f.local.Seen) {
+	if sameFeed && f.stored && maps.Equal(mergedSeen, f.local.Seen) { // the state file is up to date
 		return nil
 	}
 	f.signed = incoming
 	f.local.File = incoming.File
-	f.local.Seen = firstSeen
+	f.local.Seen = mergedSeen
 	f.stored = f.saveLocal() == nil
 	return nil
 }

@@ -66,12 +66,14 @@ func (s *survey) updatesStopped(status api.StatusFeed) (version, text string, st
 		}
 	}
 
-	// A required release that blocks the newer ones is reported in the notify mode too, in place of release.available.
 	withAdvice := why.Message + ". Next: " + why.Do
+
+	// A required release blocks the newer ones. Report that even in the notify mode, in place of release.available.
 	if why.Reason == reasons.RequiredFirst && len(s.newer()) > 0 {
 		return s.newer()[0].Version, withAdvice, true
 	}
 
+	// The remaining causes matter only to a policy that downloads releases.
 	if !autoDownloads(status.Policy) {
 		return "", "", false
 	}

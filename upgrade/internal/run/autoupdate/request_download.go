@@ -96,11 +96,11 @@ func (s *survey) checkConflict(j job) error {
 	if run.Restart.InProgress() {
 		return s.view.Restarting()
 	}
-	if j.By != autoBy && s.view.Replaceable() {
+	if j.By != autoBy && s.view.Replaceable() { // autoBy stands for the update policy
 		// An operator may replace a stuck upgrade whose migration has left no member serving.
 		return nil
 	}
-	if run.Archive.Digest == j.Digest {
+	if run.Archive.Digest == j.Digest { // an archive does not conflict with its own run
 		return nil
 	}
 
@@ -108,9 +108,10 @@ func (s *survey) checkConflict(j job) error {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress,
 			Message: "run " + run.ID + " is in progress", Remedy: "wait until it has ended"}
 	}
-	// Only a release that the policy has finished staging may be replaced.
-	replaceable := run.By == autoBy && run.Status != tracking.Staging
-	if s.staged() && !replaceable {
+
+	// A staged release is in the way, unless the policy has staged it and has finished doing so.
+	stagedByPolicy := run.By == autoBy && run.Status != tracking.Staging
+	if s.staged() && !stagedByPolicy {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged,
 			Message: run.Archive.Version + " is already staged", Remedy: "start it, or unstage it first"}
 	}
@@ -139,6 +140,8 @@ func (f *Follower) requestDownload(ctx context.Context, s *survey, release feed.
 	if err := f.storeJob(ctx, s, &download); err != nil {
 		return download, err
 	}
+
+	// In a fleet, an operator's request also writes the run, so that members can detect if the database loses the job.
 	if download.By != autoBy && s.view.Fleet {
 		if err := f.updateRunAfterRequest(ctx); err != nil {
 			return download, err

@@ -53,18 +53,19 @@ func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 }
 
 // addRun adds an ended run to the installation attempts of its version, which determine whether that version is
-// retried. A rollback counts against the version that it removed. Runs must be added oldest first.
+// retried. Runs must be added oldest first.
 func (x *facts) addRun(e tracking.Ending) {
 	if e.Kind == tracking.KindRollback {
+		// A rollback counts against the version that it removed, e.From.
 		x.addAttempt(e.From, rolledBack, e.Ended)
-		// An operator's intervention is a higher cause, which overrides the one just added.
+		// If an operator has requested the rollback, or it was cancelled, the cause byOperator overrides rolledBack.
 		if !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
 			x.addAttempt(e.From, byOperator, e.Ended)
 		}
 		return
 	}
 
-	// The first run counts as an attempt, and so does each automatic one after it.
+	// The run is an upgrade to e.To. The first such run counts as an attempt, and so does each automatic one after it.
 	known := x.attempts[e.To]
 	newRetry := e.By == autoBy && len(known.Runs) < limits.MaxTries && !slices.Contains(known.Runs, e.ID)
 	if len(known.Runs) == 0 || newRetry {

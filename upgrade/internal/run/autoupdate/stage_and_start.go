@@ -122,7 +122,9 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 		return f.unstageWithdrawn(ctx, s)
 	}
 
-	absentTooLong := f.trackDownloaderAbsence(s)
+	// If the member that has the running download stays unreachable, give the download to s.downloader, a member that
+	// can reach the source.
+	absentTooLong := f.trackDownloaderAbsence(s) // false if no download is running
 	canReassign := s.downloader != "" && s.run.Status != tracking.Working
 	if absentTooLong && canReassign {
 		return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) { shared.Download.Member = s.downloader })
@@ -170,28 +172,28 @@ func (f *Follower) storeAttempts(ctx context.Context, s *survey) (changed bool, 
 	}
 
 	// Only releases that could still be chosen are kept, so the value stays small.
-	tried := map[string]string{}
+	keptTried := map[string]string{}
 	for version, outcome := range s.tried {
 		release := s.feed.Find(version)
 		couldBeChosen := release != nil && s.isUpgrade(*release)
-		if couldBeChosen || s.feed == nil {
-			tried[version] = outcome
+		if couldBeChosen || s.feed == nil { // without a feed, no release can be ruled out
+			keptTried[version] = outcome
 		}
 	}
 
-	// Keep the attempts of the same releases, and those of an installed retry, which may still fail in its bake time.
+	// Drop the attempts of all other releases too, except of an installed retry, which may still fail in its bake time.
 	keptAttempts := maps.Clone(s.attempts)
 	maps.DeleteFunc(keptAttempts, func(version string, a attempts) bool {
 		failedBefore := a.Cause != 0
 		installedRetry := failedBefore && slices.Contains(s.versions, version)
-		return tried[version] == "" && !installedRetry
+		return keptTried[version] == "" && !installedRetry
 	})
 
-	if maps.Equal(tried, s.shared.Tried) && maps.EqualFunc(keptAttempts, s.shared.Attempts, attempts.equal) {
+	if maps.Equal(keptTried, s.shared.Tried) && maps.EqualFunc(keptAttempts, s.shared.Attempts, attempts.equal) {
 		return false, nil
 	}
 	return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) {
-		shared.Tried = tried
+		shared.Tried = keptTried
 		shared.Attempts = keptAttempts
 	})
 }

@@ -131,17 +131,17 @@ func (s *survey) membersToAsk() []cluster.Member {
 // adoptNewestFeed updates this member's feed if another member reports a newer one. It fetches the feed from that
 // member, or in a fleet schedules a poll of the source.
 func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
-	newest := f.c.Self
-	for id, a := range s.answers {
-		if a.Feed != nil && a.Feed.Serial > s.answers[newest].Feed.Serial {
+	newest := f.c.Self // the member with the highest serial so far
+	for id, report := range s.answers {
+		if report.Feed != nil && report.Feed.Serial > s.answers[newest].Feed.Serial {
 			newest = id
 		}
 	}
 	if newest == f.c.Self {
 		return
 	}
-	if !f.c.Peers.Relayed() {
-		f.fetchFromPeer(ctx, s, newest, false)
+	if !f.c.Peers.Relayed() { // outside a fleet, members reach each other directly
+		f.fetchFromPeer(ctx, s, newest, false) // false: that member need not poll the source first
 		return
 	}
 

@@ -206,7 +206,8 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 		limit = min(limit, drainAfterHang)
 	}
 
-	// The hook may return after it was abandoned, so it passes its resume function through a channel.
+	// The hook may return after it was abandoned, so it passes its resume function through a channel. The channel is
+	// closed once no such function can arrive any more.
 	resumes := make(chan func(), 1)
 	noMoreResumes := sync.OnceFunc(func() { close(resumes) })
 	err := a.drainCalls.CallWithin(ctx, cutoff.ForcedDrain, limit, func(ctx context.Context) error {
@@ -228,7 +229,7 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 	}
 
 	awaitAndResume := func() {
-		if resume := <-resumes; resume != nil {
+		if resume := <-resumes; resume != nil { // nil if the hook has failed or was not called
 			resume()
 		}
 	}
@@ -258,29 +259,30 @@ func (d *Departure) Stop(ctx context.Context, k Kind, announce Announce) (cut st
 	began := time.Now()
 	policy := k.policy()
 	lease := d.Lease()
-	use := cutoff.Stop
+	callKind := cutoff.Stop
 	if policy.abandonsStop {
-		use = cutoff.ForcedStop
+		callKind = cutoff.ForcedStop
 	}
 
-	// A rollback gives up on the hook while its lease still allows the installation.
-	limit := app.StopTimeout
+	// Choose how long to wait for the hook. A rollback gives up on it while the lease still allows the installation.
+	waitLimit := app.StopTimeout
 	if policy.leaseCoversStop && policy.abandonsStop {
 		leaseLeft := lease.length - lease.Age() - installMargin
-		limit = min(limit, max(leaseLeft, lease.length/4))
+		waitLimit = min(waitLimit, max(leaseLeft, lease.length/4))
 	}
 
+	// The context ends after StopTimeout, even if waitLimit is shorter.
 	ctx, cancel := context.WithTimeoutCause(ctx, app.StopTimeout, fmt.Errorf("not done within %v", app.StopTimeout))
 	defer cancel()
 	if announce != nil {
 		go announceUntilDone(ctx, announce, app.stopWait(began, policy, lease))
 	}
 
-	err = app.stopCalls.CallWithin(ctx, use, limit, app.stop)
+	err = app.stopCalls.CallWithin(ctx, callKind, waitLimit, app.stop)
 	if err != nil {
 		app.Log.Warn("cannot stop the application before the restart", "error", err)
 	}
-	return app.describeStopCut(time.Since(began), limit, err), err
+	return app.describeStopCut(time.Since(began), waitLimit, err), err
 }
 
 // An Announce shows in the status that this member waits for its Stop hook.

@@ -56,7 +56,7 @@ func (m *Member) syncArchivesLoop(ctx context.Context) {
 
 		view := m.lastView()
 		members, err := m.Members(ctx)
-		if err != nil || view.Self == "" {
+		if err != nil || view.Self == "" { // Self is empty until the control loop has read the record
 			continue
 		}
 		view.Members = members
@@ -74,7 +74,7 @@ func (m *Member) syncArchivesLoop(ctx context.Context) {
 		err = m.syncArchivesOnce(ctx, &view)
 		syncedState = state
 		retryAt = time.Time{}
-		if err != nil || run.Status == tracking.Staging {
+		if err != nil || run.Status == tracking.Staging { // during staging, look again for the arriving archive
 			retryAt = time.Now().Add(archivesRetry)
 		}
 	}
@@ -169,26 +169,26 @@ func (m *Member) share(ctx context.Context, d archive.Digest) error {
 // Members can then use it to catch up or roll back. by names the operator. a must be verified and in the local store.
 // Supply starts no run. The error is an *api.Refusal.
 func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) error {
-	// Store the archive before the run refers to it. Until then, the run keeps naming the archive that is replaced.
+	// Store the archive first, and only then make the record refer to it in place of any earlier one.
 	if err := m.share(ctx, archive.Digest(a.Digest)); err != nil {
 		return record.Unavailable(err)
 	}
 
 	err := m.Record.Request(ctx, m.ObserveAll, func(v decide.View) (*tracking.Run, error) {
-		r := v.WithStored(a)
-		if r == nil || decide.UnderWay(&v.Run) {
+		next := v.WithStored(a) // nil if the fleet has no use for the version of a
+		if next == nil || decide.UnderWay(&v.Run) {
 			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Remedy: "look at the status",
 				Message: "another run has begun during the upload, so the archive was not stored"}
 		}
-		r.Add(v.Now, m.id, "member.note", "has stored the archive of "+decide.Title(a)+", received"+decide.By(by))
-		return r, nil
+		next.Add(v.Now, m.id, "member.note", "has stored the archive of "+decide.Title(a)+", received"+decide.By(by))
+		return next, nil
 	})
 	if err != nil {
 		return err
 	}
 	m.NudgeAll()
 
-	// The leader may have removed the archive as unneeded before the run named it. If so, store it again.
+	// The leader may have removed the archive as unneeded before the record referred to it. If so, store it again.
 	if _, err := m.syncArchives(ctx, syncOptions{share: true}); err != nil {
 		return record.Unavailable(err)
 	}

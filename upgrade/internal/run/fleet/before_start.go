@@ -26,6 +26,8 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 		ctx, cancel = wait.Within(ctx, startLimit)
 		defer cancel()
 	}
+
+	// New has installed a gate for the use of the data. Remove it on return, since no engine runs then.
 	defer m.started.Gate.Closed.Store(nil)
 
 	must, err := m.mustCatchUp(ctx)
@@ -40,10 +42,10 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 	verdict := make(chan error, 1)
 	go func() {
 		verdict <- m.awaitCatchUp(ctx, engineCtx)
-		stopEngine()
+		stopEngine() // makes run return
 	}()
 	engineErr := run(engineCtx)
-	stopEngine()
+	stopEngine() // makes awaitCatchUp return, if run has returned first
 	catchUpErr := <-verdict
 
 	if engineErr != nil {
@@ -77,6 +79,8 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 		err := m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = true })
 		return err == nil, nil
 	}
+
+	// This start gets no optional attempt, so only an outdated binary catches up.
 	return outdated, nil
 }
 
@@ -85,18 +89,19 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 // application starts anyway.
 func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 	onProbation := (m.started.OnTrial() || m.started.Observed()) && !m.Withheld()
-	limited := ctx
+	readCtx := ctx
 	if onProbation {
 		var cancel context.CancelFunc
-		limited, cancel = wait.Within(ctx, firstReadTimeout)
+		readCtx, cancel = wait.Within(ctx, firstReadTimeout)
 		defer cancel()
 	}
 
-	view, err := m.readRecordWithRetries(limited)
+	view, err := m.readRecordWithRetries(readCtx)
 	switch {
 	case err == nil:
 		return view, nil
 	case errors.Is(ctx.Err(), context.Canceled):
+		// The caller has cancelled, so the server is shutting down. Its exit must not count as a crash.
 		m.started.AskedToEnd()
 		return decide.View{}, ctx.Err()
 	case onProbation:
@@ -162,6 +167,8 @@ func (m *Member) awaitCatchUp(ctx, engineCtx context.Context) error {
 		}
 		return m.giveUpCatchUp(&view, obstacle)
 	}
+
+	// The loop ends only when engineCtx is done, so the engine has stopped before there was a verdict.
 	return errors.New("the server is being replaced, and must exit")
 }
 

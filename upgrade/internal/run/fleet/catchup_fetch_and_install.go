@@ -45,8 +45,10 @@ func (m *Member) Withheld() bool { return m.beforeStart.Load() || m.runsIntermed
 // these, and publishes the reason. The caller holds m.mu.
 func (m *Member) observeCatchUp(v *decide.View) {
 	local := &v.Local
-	sameTarget := m.catchUp.target == targetKey(*v)
+	sameTarget := m.catchUp.target == targetKey(*v) // m.catchUp may still describe an earlier target
 	local.CanCatchUp = sameTarget && m.catchUp.ready
+
+	// stop is set once a fetch has begun.
 	local.CatchingUp = sameTarget && m.catchUp.stop != nil && m.catchUp.failures == 0
 	local.BelowFloor = m.belowFloor(*v)
 
@@ -56,7 +58,7 @@ func (m *Member) observeCatchUp(v *decide.View) {
 		local.Presence.Unready = true
 	}
 
-	// Publish why the member is behind. If it could install the release, what delays that replaces any earlier reason.
+	// Publish why the member is behind. If the release is ready to install, publish the cause of the delay instead.
 	local.Presence.Behind = m.catchUp.why
 	if local.CanCatchUp && v.MayCatchUp() {
 		if delay := v.CatchUpDelayReason(); delay != "" {
@@ -132,8 +134,9 @@ func (m *Member) hasPreviousBinary(version string) bool {
 func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	stored := m.started.Journal.Now()
 	target := v.Run.Fleet.Target
-	kind := v.CatchUpKind()
+	kind := v.CatchUpKind() // an upgrade, a rollback, or "" if the member is not behind
 
+	// Drift is non-empty if the member runs another version than it is expected to.
 	if v.TargetRolledBack() && v.Drift(m.id) != "" {
 		return false, "the database has lost the rollback of " + target.Version +
 			": repeat it, or install a fixed release"
@@ -150,7 +153,7 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	if v.Run.Status == tracking.Working && !v.MayCatchUp() { // during a run, a serving member gets a turn instead
 		return false, ""
 	}
-	if stored.Fleet.Pinned == v.Run.Fleet.SetBy {
+	if stored.Fleet.Pinned == v.Run.Fleet.SetBy { // the binary was pinned after the current target was set
 		return false, "its binary was installed manually or by a rollback, and is left in place"
 	}
 
@@ -293,16 +296,18 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 // soloRun returns a private run, not stored in the fleet's record, that installs a on this member to catch up with the
 // target of v.
 func (m *Member) soloRun(v *decide.View, a tracking.Archive) tracking.Run {
+	// Skip the checks that the fleet's upgrade has skipped, but still refuse a binary that was rolled back here.
 	skip := slices.Clone(v.Run.Fleet.Skip)
 	skip = slices.DeleteFunc(skip, func(id string) bool { return id == precheck.FailedBefore })
-	// The fleet has accepted the target, and this member's copy of the feed may be as old as its image.
+
+	// Also skip NextUpgrade: the fleet has accepted the target, and this member's feed may be as old as its image.
 	skip = decide.Union(skip, []string{precheck.NextUpgrade})
 	if v.Outdated() != "" { // this binary may never become ready with the current data, and cannot serve anyway
 		skip = decide.Union(skip, []string{precheck.ServerReady, precheck.Withdrawn})
 	}
 
 	kind := v.CatchUpKind()
-	if m.belowFloor(*v) {
+	if m.belowFloor(*v) { // this machine has installed a later release than the target before
 		kind = tracking.KindRollback
 	}
 	return tracking.Run{
@@ -345,10 +350,10 @@ func (m *Member) checkRestart(ctx context.Context, setBy string, exact bool) err
 // CatchUp installs the target of v, or an intermediate release, and restarts the server. The only error that it returns
 // is a *turn.FatalError. After any other failure, the member keeps serving and retries later.
 func (m *Member) CatchUp(ctx context.Context, v *decide.View) error {
-	state := v.Run.Fleet
+	fleetState := v.Run.Fleet
 	permit := func(ctx context.Context) error {
-		holdsSlot := slices.Contains(state.CatchingUp, m.id)
-		return m.checkRestart(ctx, state.SetBy, holdsSlot)
+		holdsSlot := slices.Contains(fleetState.CatchingUp, m.id)
+		return m.checkRestart(ctx, fleetState.SetBy, holdsSlot)
 	}
 
 	if blocked := permit(ctx); blocked != nil {
@@ -365,8 +370,9 @@ func (m *Member) CatchUp(ctx context.Context, v *decide.View) error {
 		return err
 	}
 
+	// The installation has failed. After a pause, start over by fetching the release.
 	m.stopFetching()
-	pause := m.recordFailure(state.Target.Version, err)
+	pause := m.recordFailure(fleetState.Target.Version, err)
 	m.beginFetch(ctx, *v, pause)
 	return nil
 }

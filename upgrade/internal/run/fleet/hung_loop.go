@@ -14,19 +14,19 @@ import (
 // that runs skip it, and transfers leadership. Other members cannot detect the hang, because heartbeats continue. The
 // loop's next report clears the mark.
 func (m *Member) detectHang(ctx context.Context) {
-	var outage time.Time // the last database failure while the loop was overdue, which may explain the delay
+	var lastOutage time.Time // the last database failure while the loop was overdue, which may explain the delay
 	for wait.For(ctx, time.Second) == nil {
 		if m.Life.Overdue() < time.Second {
 			m.hung.Store(false)
 			continue
 		}
 
-		// Only the time since the last outage counts as a hang.
+		// Only the time since the last outage counts as a hang. Without one, lastOutage is zero, and limits nothing.
 		members, err := m.Members(ctx)
 		if err != nil {
-			outage = time.Now()
+			lastOutage = time.Now()
 		}
-		hangsFor := min(m.Life.Overdue(), time.Since(outage))
+		hangsFor := min(m.Life.Overdue(), time.Since(lastOutage))
 		if hangsFor < decide.SkipTimeout {
 			m.hung.Store(false)
 			continue

@@ -123,26 +123,28 @@ func (m *Member) Join(ctx context.Context) (end func()) {
 	heartbeatCtx, stopHeartbeats := context.WithCancel(context.WithoutCancel(ctx))
 	m.refreshPeerReport(ctx)
 
-	running, cancel := context.WithCancel(ctx)
+	workCtx, stopWork := context.WithCancel(ctx)
 	var all sync.WaitGroup
-	all.Go(func() { m.presenceLoop(running) })
-	go m.alarmOnPool(running) // not awaited: the Notify hook may itself wait for the pool
+	all.Go(func() { m.presenceLoop(workCtx) })
+	go m.alarmOnPool(workCtx) // not awaited: the Notify hook may itself wait for the pool
 	all.Go(func() {
-		if !m.joinWithRetries(running, heartbeatCtx) {
+		if !m.joinWithRetries(workCtx, heartbeatCtx) {
 			return
 		}
-		all.Go(func() { m.sendNudges(running) })
-		all.Go(func() { m.pollDuringWaves(running) })
-		all.Go(func() { m.syncArchivesLoop(running) })
-		all.Go(func() { m.detectHang(running) })
-		all.Go(func() { m.stepDownWhileUnfit(running) })
-		m.listen(running)
+		all.Go(func() { m.sendNudges(workCtx) })
+		all.Go(func() { m.pollDuringWaves(workCtx) })
+		all.Go(func() { m.syncArchivesLoop(workCtx) })
+		all.Go(func() { m.detectHang(workCtx) })
+		all.Go(func() { m.stepDownWhileUnfit(workCtx) })
+		m.listen(workCtx)
 	})
 
 	return func() {
-		cancel()
+		stopWork()
 		all.Wait()
 		m.stopFetching()
+
+		// Heartbeats stop last. leave stops them itself, once it has removed the member from the run.
 		defer stopHeartbeats()
 		if m.shouldLeave(ctx) {
 			m.leave(ctx, stopHeartbeats)

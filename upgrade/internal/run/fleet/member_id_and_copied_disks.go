@@ -26,11 +26,11 @@ import (
 // which is saved in the journal. If the journal was copied from another member, Identify first clears that member's
 // state. After an error, the ID is valid for this process only.
 func Identify(started *guard.Started, backend Backend, configured string) (id string, err error) {
-	current := started.Journal.Now()
-	before := current.Fleet
+	draft := started.Journal.Now() // a copy of the journal
+	storedFleet := draft.Fleet
 
 	// Describe this machine. The random ID is used only if the journal has none that belongs to this machine.
-	here := journal.Fleet{Name: before.Name, Place: binfile.Place(started.Program, configured)}
+	here := journal.Fleet{Name: storedFleet.Name, Place: binfile.Place(started.Program, configured)}
 	if named, ok := backend.(interface{ Name() string }); ok {
 		here.Name = cmp.Or(named.Name(), here.Name)
 	}
@@ -39,14 +39,14 @@ func Identify(started *guard.Started, backend Backend, configured string) (id st
 		here.Member = randomID(here.Host)
 	}
 
-	// Try the change on a copy of the journal first, so that an ordinary restart writes nothing. A server without a
-	// known path to its binary cannot take a turn, and writes nothing either.
-	current.Adopt(here)
-	changed := !reflect.DeepEqual(current.Fleet, before)
+	// Adopt assigns a journal to this machine. Try it on the draft first, so that an ordinary restart writes nothing. A
+	// server without a known path to its binary cannot take a turn, and writes nothing either.
+	draft.Adopt(here)
+	changed := !reflect.DeepEqual(draft.Fleet, storedFleet)
 	if changed && started.Program.Path != "" {
 		err = started.Journal.Note(func(j *journal.Journal) { j.Adopt(here) })
 	}
-	return cmp.Or(configured, current.Fleet.Member), err
+	return cmp.Or(configured, draft.Fleet.Member), err
 }
 
 // randomID returns a new member ID: the first label of host, if that is valid in an ID, and a random suffix.
@@ -88,23 +88,24 @@ func (m *Member) updateJournal(v *decide.View) {
 	}
 }
 
-// nextJournalState returns the fleet state of the journal stored, brought up to date with the running binary and the
-// record in v. It writes nothing.
+// nextJournalState returns stored.Fleet, brought up to date with the running binary and the record in v. It writes
+// nothing.
 func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journal.Fleet {
 	inRecord := v.Run.Fleet
 	next := stored.Fleet
 
 	running := archive.Digest(v.Local.Digest)
 	if m.installedDeliberately(stored, running) {
-		next.Pinned = inRecord.SetBy // do not replace the binary with the current target
+		next.Pinned = inRecord.SetBy // do not catch up to the current target, which the run SetBy has set
 	}
 	next.Program = running
-	if !slices.Contains(next.Ran, running) {
+	if !slices.Contains(next.Ran, running) { // Ran lists the last maxRan binaries that ran here
 		recent := next.Ran[max(0, len(next.Ran)-maxRan+1):]
 		next.Ran = append(slices.Clone(recent), running)
 	}
 
-	// Remember how far the record has come, so that a restored database can be detected.
+	// Remember how far the record has come, so that a restored database can be detected. A record that has lost writes
+	// (Rewound) must not overwrite that.
 	seen := fmt.Sprint(inRecord.SetBy, " ", inRecord.Oldest, " ", inRecord.HaltedAt.Unix(), " ", inRecord.Requested,
 		" ", v.Run.ID)
 	if seen != next.Seen && !v.Rewound {
@@ -114,8 +115,8 @@ func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journ
 	}
 	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(&v.Run))
 
-	// Raise the oldest version that may run here to the fleet's limit, and to the last NoWayBack on this machine. That
-	// is permanent, so it waits for the end of a trial, during which a NoWayBack may still be retracted.
+	// Raise the oldest version that may run here to the fleet's limit, and to the last NoWayBack on this machine
+	// (Migrated). That is permanent, so it waits for the end of a trial, in which a NoWayBack may still be retracted.
 	if stored.Idle() {
 		next.Oldest = raiseVersionLimit(next.Oldest, inRecord.Oldest, v.Local.Version)
 		next.Oldest = raiseVersionLimit(next.Oldest, next.Migrated, v.Local.Version)

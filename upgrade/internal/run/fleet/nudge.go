@@ -190,9 +190,9 @@ const (
 	leaderInterval   = 200 * time.Millisecond
 )
 
-// pollDuringWaves polls the record frequently whenever a wave, a batch of members that upgrade together, would
-// otherwise wait for this member, until ctx is done. Changes normally arrive with heartbeats, which can be most of a
-// minute apart in a large fleet.
+// pollDuringWaves runs until ctx is done, and polls the record frequently whenever a run would otherwise wait for this
+// member. Changes normally arrive with heartbeats, which can be most of a minute apart in a large fleet. That would
+// delay every wave, a batch of members that upgrade together.
 func (m *Member) pollDuringWaves(ctx context.Context) {
 	var lastNudge *tracking.Revision // the last revision of this member's nudge key
 	pause := nextWaveInterval

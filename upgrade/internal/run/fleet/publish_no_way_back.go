@@ -44,13 +44,16 @@ func publishIrreversible(ctx context.Context, backend Backend, started *guard.St
 		v.Now = time.Now().UTC()
 		v.Local.Version = started.Identity.Version
 		if refusal := v.MayMigrate(); refusal != nil {
-			// The migration is refused, so lift the journal's ban on a rollback, unless the fleet's record bans it too.
-			// The application may exit before it runs the engine, and its next start must be able to roll back.
-			if previous := started.Journal.Now().Barred(); previous != "" && v.Unshared(previous) {
+			// The migration is refused. If the journal bans a rollback that the fleet's record still allows (Unshared),
+			// lift the ban: the application may exit before it runs the engine, and its next start must be able to
+			// roll back.
+			if barredVersion := started.Journal.Now().Barred(); barredVersion != "" && v.Unshared(barredVersion) {
 				return nil, errors.Join(refusal, started.Journal.Edit((*journal.Journal).Reopen))
 			}
 			return nil, refusal
 		}
+
+		// Write the new limit, unless the record needs no change.
 		if step := v.ShareIrreversible(); step.Do == decide.ActSwap {
 			return &step.Run, nil
 		}

@@ -75,7 +75,7 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 	recorded := map[int]bool{} // by PID, so that a failed notification does not repeat the transcript's line
 	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {
 		for _, old := range o.entries() {
-			if old.Alive || self.fenced.Load() {
+			if old.Alive || self.fenced.Load() { // fenced means that this process has a successor, which reports
 				continue
 			}
 

@@ -183,14 +183,14 @@ func (h *handOver) resume() (err error) {
 		return nil
 	}
 
+	// Stop the goroutines that begin has started.
 	h.requestStop(nil)
 	close(h.resumed)
 	h.watching.Wait()
 
-	// Remove the status file. If Ended is set, this process restarts, and the next one needs the file to report the
-	// aborted work.
+	// Close and remove this process's status file.
 	if h.file != nil {
-		if !h.entry.Ended {
+		if !h.entry.Ended { // with Ended, this process restarts, and the next needs the file to report aborted work
 			_ = os.Remove(h.file.Name()) // on error, the next process removes it
 		}
 		h.file.Close()
@@ -199,7 +199,7 @@ func (h *handOver) resume() (err error) {
 	// Take back the journal and the record.
 	_ = h.Started.Journal.Reload() // the turn repeats this, and reports the error
 	h.Started.ResumeMarks()
-	if h.File != nil { // the record's file, which begin has closed
+	if h.File != nil { // File is not the status file but the record, which begin has closed
 		err = h.File.Reopen()
 	}
 	h.fenced.Store(false)
@@ -270,22 +270,24 @@ func (h *handOver) update(edit func()) {
 }
 
 // watch asks this old process to exit once its version is outdated or rolled back, or too many newer old processes
-// exist. running is the digest of its binary.
-func (h *handOver) watch(running archive.Digest) {
+// exist. ownDigest identifies its binary.
+func (h *handOver) watch(ownDigest archive.Digest) {
 	ownVersion := h.Started.Identity.Version
-	installedBefore := h.Started.Journal.Now().New
+	installedAtHandOver := h.Started.Journal.Now().New
 	wereTooMany := false
 	for wait.For(h.stopCtx, watchInterval) == nil {
-		// A rolling restart does not update the journal, which may therefore predate a manual installation. After such
-		// a restart, trust the journal only once a successor has installed another binary.
-		current, err := journal.Load(h.Started.Program)
-		mayBeStale := h.entry.Restart != "" && current.New == installedBefore
+		// The journal on disk shows what the successors have installed. A rolling restart does not update it, so it may
+		// predate a manual installation. After such a restart, trust it only once it names another installed binary.
+		onDisk, err := journal.Load(h.Started.Program)
+		mayBeStale := h.entry.Restart != "" && onDisk.New == installedAtHandOver
 		if err == nil && !mayBeStale {
-			if why := whyObsolete(current, running, ownVersion); why != nil {
+			if why := whyObsolete(onDisk, ownDigest, ownVersion); why != nil {
 				h.requestStop(why)
 			}
 		}
-		if why := h.Started.Barrier().Check(ownVersion, running, barrier.NoWayBack); why != nil {
+
+		// A barrier file may also bar this version from the data.
+		if why := h.Started.Barrier().Check(ownVersion, ownDigest, barrier.NoWayBack); why != nil {
 			h.requestStop(why)
 		}
 
@@ -320,16 +322,17 @@ func (h *handOver) countNewer() (n int) {
 
 // whyObsolete returns why an old process with the given binary and version must exit, according to its successors'
 // journal j. It returns nil if the process may continue.
-func whyObsolete(j journal.Journal, running archive.Digest, ownVersion string) error {
-	// Another binary has made an irreversible change to the data.
+func whyObsolete(j journal.Journal, ownDigest archive.Digest, ownVersion string) error {
+	// Exit if another binary has made an irreversible change to the data. That may be the binary of the latest turn
+	// (j.New), or the one that has replaced the rollback target (target.New), and forbidden a rollback to it (Shut).
 	target := j.Target()
-	migrated := j.Migrated() && j.New != running
-	rollbackForbidden := target != nil && target.Shut && target.New != running
+	migrated := j.Migrated() && j.New != ownDigest
+	rollbackForbidden := target != nil && target.Shut && target.New != ownDigest
 	if migrated || rollbackForbidden {
 		return errors.New("its version cannot use the data any more")
 	}
 
-	otherConfirmed := j.Phase == journal.PhaseRunning && j.Confirmed && j.New != running
+	otherConfirmed := j.Phase == journal.PhaseRunning && j.Confirmed && j.New != ownDigest
 	if !otherConfirmed {
 		return nil
 	}
@@ -337,7 +340,7 @@ func whyObsolete(j journal.Journal, running archive.Digest, ownVersion string) e
 	// Another binary was accepted. That was a rollback if its version is older. If the versions cannot be compared, the
 	// journal decides.
 	order, ordered := version.Compare(ownVersion, j.NewVersion)
-	rolledBack := order > 0
+	rolledBack := order > 0 // this process has the newer version
 	if !ordered {
 		rolledBack = j.IsRollback()
 	}

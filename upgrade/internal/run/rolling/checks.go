@@ -26,7 +26,8 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		return err
 	}
 
-	// Check the other members. Note for all members which are not ready, and which already run their installed file.
+	// Check the other members. Also note for every member, including this one, whether it is unready, and whether it is
+	// up to date. An empty AtPath means that the installed file is the running binary.
 	unready := map[string]bool{
 		v.Self: r.c.Health.Failing(ctx) || mayKeepExiting(v, v.Self, time.Since(r.c.Started.At)),
 	}
@@ -113,8 +114,8 @@ func mayKeepExiting(v *decide.View, member string, uptime time.Duration) bool {
 }
 
 // checkSelf returns a refusal if this member rules out a rolling restart. If restarts is set, the member will be
-// restarted, and must also be able to start again. If want.Installed is set, checkSelf inspects the installed binary,
-// and replaces the earlier result in *file, which may be zero.
+// restarted, and must also be able to start again. *file holds an earlier inspection of the installed binary, or is
+// zero, and checkSelf may update it.
 func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking.Restart, file *decide.InstalledFile) error {
 	own, err := r.c.Report(ctx)
 	if err != nil {
@@ -128,12 +129,13 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 		return nil
 	}
 
+	// A drained member may be rebooted, so its file must be able to start.
 	if want.Drain && !slices.Contains(want.Overrides, api.CheckNextStart) {
 		if err := r.checkFile(ctx, &own); err != nil {
 			return err
 		}
 	}
-	if want.Installed {
+	if want.Installed { // the restart switches to the installed file, which may be another binary
 		*file, err = r.inspect(ctx, want.AllowDowngrade, *file)
 		if err != nil {
 			return err
@@ -240,9 +242,9 @@ func checkBakeTime(report *api.PeerReport, restarts bool, want *tracking.Restart
 	provesNextStart := report.Startable && !slices.Contains(want.Overrides, api.CheckNextStart)
 	var obstacle string
 	switch {
-	case want.Installed:
+	case want.Installed: // the restart may switch to another binary
 		obstacle = "and may still roll back"
-	case !slices.Contains(report.Features, features.Installed):
+	case !slices.Contains(report.Features, features.Installed): // its library version cannot restart in a bake time
 		obstacle = "in which a bad setting would count against that release"
 	case restarts && !provesNextStart:
 		obstacle = "which allows a restart only if a Startable hook passes"

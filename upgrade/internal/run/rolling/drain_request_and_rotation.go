@@ -140,17 +140,20 @@ func (r *Restarter) Drained() bool { return r.drained.Load() != nil }
 // again, since new work may begin until then.
 func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 	if r.Drained() {
-		// This is the second call, after load balancers have noticed.
+		// This is the second call, after load balancers have noticed. Report any work that has outlasted BusyTimeout.
 		r.noteCut(ctx, r.overruled)
 		r.overruled = ""
-		return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*tracking.Run, error) {
-			now.Now = time.Now().UTC()
-			now.Local = v.Local
-			return now.AskRestart(r.id, "", 0), nil
+
+		// A member records that it is drained by asking for permission to restart. ReadRun supplies only the run.
+		return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(fresh decide.View) (*tracking.Run, error) {
+			fresh.Now = time.Now().UTC()
+			fresh.Local = v.Local
+			return fresh.AskRestart(r.id, "", 0), nil
 		})
 	}
 
-	// In a bake time, failures after the next start must not count against the release, unless it is already failing.
+	// This is the first call. In a bake time, failures after the next start must not count against the release,
+	// provided that the member was ready before the drain.
 	undoExcuse := func() {}
 	if r.wasReady {
 		undoExcuse = r.c.Started.ExcuseNextStart()

@@ -66,13 +66,14 @@ const replacePackage = "install a package that works, before anything else resta
 func (r *Restarter) inspect(ctx context.Context, allowOlder bool,
 	known decide.InstalledFile) (decide.InstalledFile, error) {
 	started := r.c.Started
-	digest, err := r.c.Binaries.InstalledDigest(ctx)
-	running, _ := started.Program.Digest(ctx)
-	file := decide.InstalledFile{Digest: string(digest), Version: started.Identity.Version}
-	if err != nil {
+	installedDigest, err := r.c.Binaries.InstalledDigest(ctx)
+	runningDigest, _ := started.Program.Digest(ctx)
+	file := decide.InstalledFile{Digest: string(installedDigest), Version: started.Identity.Version}
+	if err != nil { // from InstalledDigest
 		return file, r.refuseFile(reasons.WrongDigest, "is not readable: "+err.Error(), replacePackage)
 	}
 
+	// r.link is the path by which the server was started, perhaps a symbolic link. It must still lead to the binary.
 	if r.link != "" {
 		if target, _ := filepath.EvalSymlinks(r.link); target != started.Program.Path {
 			return file, r.refuseFile(reasons.WrongDigest,
@@ -82,13 +83,13 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool,
 	}
 
 	// Only a file that is new to this member needs a probe.
-	if digest == running {
+	if installedDigest == runningDigest {
 		return file, nil
 	}
-	if file.Digest == known.Digest {
+	if file.Digest == known.Digest { // an earlier call has probed this file
 		return known, nil
 	}
-	probed, err := guard.AskInstalled(ctx, started, digest, r.c.ProbeTimeout)
+	probed, err := guard.AskInstalled(ctx, started, installedDigest, r.c.ProbeTimeout)
 	if err != nil {
 		return file, r.refuseFile(reasons.PrerequisiteFailed, "cannot be used: "+err.Error(), replacePackage)
 	}
@@ -117,6 +118,7 @@ func (r *Restarter) checkNewFile(ctx context.Context, file decide.InstalledFile,
 			"install a newer package, or add --allow-downgrade")
 	}
 
+	// The new binary may call NoWayBack, which writes a barrier file to the upgrade directory.
 	dir := started.Barrier().Dir
 	if dir == "" || durable.Writable(dir) != nil {
 		return r.refuseFile(reasons.PrerequisiteFailed,
@@ -213,15 +215,15 @@ func (r *Restarter) recordReadable(ctx context.Context, v *decide.View, from str
 // the check also asks this process's Readable hook.
 func (r *Restarter) guardData(ctx context.Context, v *decide.View) context.Context {
 	ownVersion := v.Local.Version
-	running := archive.Digest(v.Local.Digest)
-	marks := r.c.Started.Barrier()
-	marks.From = running // the check may write a barrier file on behalf of the successor
+	ownDigest := archive.Digest(v.Local.Digest)
+	barriers := r.c.Started.Barrier()
+	barriers.From = ownDigest // the check may write a barrier file on behalf of the successor
 
 	// A hook that objects even before the restart does not know this version, so its later answer would mean nothing.
 	objectionBefore, _ := r.c.Checker.AskReadable(ctx, ownVersion)
 
 	resumable := func(dataOpen bool) error {
-		if err := marks.Check(ownVersion, running); err != nil {
+		if err := barriers.Check(ownVersion, ownDigest); err != nil {
 			return err
 		}
 		if !dataOpen || objectionBefore != "" { // the hook cannot be asked, or does not know this version
@@ -232,7 +234,9 @@ func (r *Restarter) guardData(ctx context.Context, v *decide.View) context.Conte
 		if !known || why == "" {
 			return nil
 		}
-		markErr := marks.Set(barrier.Unreadable, r.file.Version, archive.Digest(r.file.Digest), why)
+
+		// The hook objects only now, so write the barrier file for the successor, whose binary is r.file.
+		markErr := barriers.Set(barrier.Unreadable, r.file.Version, archive.Digest(r.file.Digest), why)
 		return errors.Join(errors.New(why), markErr)
 	}
 	return linger.With(ctx, func(h *linger.Hooks) { h.Resumable = resumable })
