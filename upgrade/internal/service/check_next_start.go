@@ -71,21 +71,23 @@ func (s *startupCheck) run(ctx context.Context, path string) error {
 
 // rereadFiles returns the first failure that would stop the next start of the binary at path.
 func (s *startupCheck) rereadFiles(ctx context.Context, path string) error {
-	// The next start may be able to do without the library's own files.
+	// An error in one of the library's own files stops the next start, unless that start regains the permission for the
+	// file, or can do without it.
 	stopsStart := func(err error) bool {
 		return err != nil && !s.regainsPermission(err) && !s.dispensable(ctx, path, err)
 	}
 
-	keys, removed, unreadable := s.config.keys(s.keySources)
-	var missingKey error
-	if removed != nil && !s.toleratesMissingKey(ctx, path, keys) {
-		missingKey = fmt.Errorf("%w; put a trusted public key in that file", removed)
+	// Read the keys. Key files that do not exist are reported separately, because the next start may tolerate that.
+	keys, notExistErr, readErr := s.config.keys(s.keySources)
+	var missingKeyErr error
+	if notExistErr != nil && !s.toleratesMissingKey(ctx, path, keys) {
+		missingKeyErr = fmt.Errorf("%w; put a trusted public key in that file", notExistErr)
 	}
-	if stopsStart(unreadable) {
-		return unreadable
+	if stopsStart(readErr) {
+		return readErr
 	}
-	if stopsStart(missingKey) {
-		return missingKey
+	if stopsStart(missingKeyErr) {
+		return missingKeyErr
 	}
 
 	if err := s.config.makeDir(s.dir); stopsStart(err) {

@@ -22,6 +22,7 @@ import (
 // a standalone server continues with upgrades disabled, but a cluster member fails, because the others would rely on
 // it.
 func (c *Config) openFiles(u *upgrade.Config, dir string) error {
+	// The opener sorts each failure: it either disables upgrades (u.Disabled), or stops the server (opener.fatal).
 	opener := &fileOpener{engine: u, standalone: u.Cluster == nil && u.Fleet == nil}
 	dirErr := c.makeDir(dir)
 	opener.note(dirErr)

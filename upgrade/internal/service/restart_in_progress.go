@@ -28,8 +28,8 @@ type restarts struct {
 func (r *restarts) track(c *upgrade.Config) {
 	drain := c.Drain
 	c.Drain = func(ctx context.Context) (func(), error) {
-		end := r.begin()
-		return drainWithCleanup(ctx, drain, end)
+		markAborted := r.begin()
+		return drainWithCleanup(ctx, drain, markAborted) // calls markAborted if the drain fails or is undone
 	}
 
 	if stop := c.Stop; stop != nil {
@@ -42,14 +42,15 @@ func (r *restarts) track(c *upgrade.Config) {
 	start := c.Restart.Restart
 	isHandOver := c.Restart.Overlaps
 	c.Restart.Restart = func(ctx context.Context, path string) error {
-		end := r.begin()
+		markAborted := r.begin()
 		ctx = linger.With(ctx, func(hooks *linger.Hooks) {
 			hooks.StopServers = r.stopServers
 			hooks.CloseIdle = true
 		})
 
 		err := start(ctx, path)
-		if err == nil || errors.Is(err, restart.ErrNotReacquired) { // after that error, the engine starts a binary
+		if err == nil || errors.Is(err, restart.ErrNotReacquired) {
+			// The restart is still in progress: after ErrNotReacquired, the engine starts a binary itself.
 			return err
 		}
 		if isHandOver && r.serverEnded.Load() {
@@ -58,7 +59,7 @@ func (r *restarts) track(c *upgrade.Config) {
 		}
 
 		// The restart is aborted, and this process keeps serving.
-		end()
+		markAborted()
 		return err
 	}
 }

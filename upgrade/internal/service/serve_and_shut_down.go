@@ -97,25 +97,25 @@ func (s *Service) OnTrial(c *Config) bool { return c.Started.UpgradedFrom != "" 
 // first client is accepted.
 func (r *running) prepare(ctx context.Context) error {
 	c := r.c
-	engine, err := r.engineConfig(c, r.app.URL, r.dir)
+	engineConfig, err := r.engineConfig(c, r.app.URL, r.dir)
 	if err != nil {
 		return err
 	}
-	r.wrapHooks(&engine)
-	r.o, err = upgrade.New(engine)
+	r.wrapHooks(&engineConfig)
+	r.o, err = upgrade.New(engineConfig) // r.o, the Orchestrator, is the engine
 	if err != nil {
 		return err
 	}
 
 	if !c.NoSocket {
-		if err := r.openCommandSocket(ctx, &engine); err != nil {
+		if err := r.openCommandSocket(ctx, &engineConfig); err != nil {
 			return err
 		}
 	}
 
 	// Catch up before serving other members, which would take this one for ready. Fleet members have no replica.
-	if engine.Fleet == nil {
-		c.sync(ctx, engine.Cluster)
+	if engineConfig.Fleet == nil {
+		c.sync(ctx, engineConfig.Cluster)
 	}
 	r.servesBehind.Store(c.SyncTimeout != 0)
 	r.engine.Store(r.o)
@@ -206,9 +206,9 @@ func peersOnly(_ *http.Request, right httpapi.Right) error {
 }
 
 // serve runs the application's servers, the command socket and the engine, and then shuts them down. It does so when
-// asked is done, which means that a shutdown was requested, or when one of the servers returns.
-func (r *running) serve(asked context.Context) error {
-	ctx, cancel := context.WithCancelCause(asked)
+// shutdownRequest is done, or when one of the servers returns.
+func (r *running) serve(shutdownRequest context.Context) error {
+	ctx, cancel := context.WithCancelCause(shutdownRequest)
 	var commands sync.WaitGroup
 	defer commands.Wait()
 	defer cancel(nil)
@@ -228,17 +228,18 @@ func (r *running) serve(asked context.Context) error {
 	}
 
 	// Run the engine until ctx is done, and then give the load balancer time to react.
-	awaitLoadBalancer := r.warnAtShutdown(asked)
+	awaitLoadBalancer := r.warnAtShutdown(shutdownRequest)
 	defer r.awaitOldProcesses()
 	if err := r.o.Run(r.withWarning(ctx)); err != nil {
 		return err
 	}
 	awaitLoadBalancer()
 
-	// Report the cause of an unintended end as an error.
+	// The end is intended if it was requested, or if the application has shut one of its servers down (errShutDown).
+	// Any other cause is reported as an error.
 	var errs []error
 	cause := context.Cause(ctx)
-	intentional := asked.Err() != nil || cause == errShutDown
+	intentional := shutdownRequest.Err() != nil || cause == errShutDown
 	if !intentional {
 		errs = append(errs, cause)
 	} else if !r.OnTrial(r.c) {

@@ -122,11 +122,12 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 		return
 	}
 
-	// endAccepting is set while the port accepts in spite of a drain.
-	var endAccepting atomic.Pointer[func()]
-	pause := func() {
-		if end := endAccepting.Swap(nil); end != nil {
-			(*end)()
+	// The drain pauses the port. While the port accepts in spite of that, pendingPause holds the function that pauses
+	// it again.
+	var pendingPause atomic.Pointer[func()]
+	pauseIfAccepting := func() {
+		if pause := pendingPause.Swap(nil); pause != nil {
+			(*pause)()
 		}
 	}
 
@@ -137,12 +138,14 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 		if err != nil {
 			return undoDrain, err
 		}
-		end := listener.AcceptMeanwhile()
-		endAccepting.Store(&end)
+		pause := listener.AcceptMeanwhile()
+		pendingPause.Store(&pause)
 
+		// If the drain is undone, the port accepts for good. A failed restart may have paused it without the knowledge
+		// of undoDrain, so resume it here.
 		undo := func() {
-			endAccepting.Store(nil)
-			listener.AcceptMeanwhile() // a failed restart has paused the port, and undoDrain does not know it
+			pendingPause.Store(nil)
+			listener.AcceptMeanwhile()
 			if undoDrain != nil {
 				undoDrain()
 			}
@@ -153,13 +156,13 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 	// Pause the port before Stop or the restart, whichever comes first.
 	if stop := u.Stop; stop != nil {
 		u.Stop = func(ctx context.Context) error {
-			pause()
+			pauseIfAccepting()
 			return stop(ctx)
 		}
 	}
 	restart := u.Restart.Restart
 	u.Restart.Restart = func(ctx context.Context, path string) error {
-		pause()
+		pauseIfAccepting()
 		return restart(ctx, path)
 	}
 }

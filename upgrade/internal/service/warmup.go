@@ -41,10 +41,11 @@ func (w *warmUp) attach(u *upgrade.Config) {
 	}
 }
 
-// begin starts accepting clients. If the application has a Ready hook (hasHook) and the old process can keep serving,
-// it starts a warm-up instead, which polls healthy in the background until it ends or ctx is done. healthy must call
-// the Ready hook.
+// begin starts accepting clients, or starts a warm-up during which the old process keeps serving them. A warm-up needs
+// a Ready hook (hasHook). It polls healthy, which must call that hook, in the background until it ends or ctx is done.
 func (w *warmUp) begin(ctx context.Context, hasHook bool, healthy func(context.Context) error) {
+	// mustAccept is closed once the old process is no longer fit to serve. It is nil if there is no hook, or no old
+	// process that can keep serving.
 	var mustAccept <-chan struct{}
 	if hasHook {
 		mustAccept = w.sockets.DeferAccepting()
@@ -56,22 +57,22 @@ func (w *warmUp) begin(ctx context.Context, hasHook bool, healthy func(context.C
 
 	w.mu.Lock()
 	w.deferred, w.end = context.WithCancel(ctx)
-	deferred := w.deferred
+	warmingUp := w.deferred // done once the warm-up has ended
 	w.mu.Unlock()
 
-	// The warm-up ends when this process connects to itself, when the sockets demand it, or when the hook passes.
-	go w.watchConnections(deferred)
+	// The warm-up ends when this process connects to itself, the old process cannot serve, or the hook passes.
+	go w.watchConnections(warmingUp)
 	go func() {
 		select {
 		case <-mustAccept:
 			w.finish()
-		case <-deferred.Done():
+		case <-warmingUp.Done():
 		}
 	}()
 	go func() {
 		tick := time.Tick(warmUpInterval)
-		for deferred.Err() == nil {
-			_ = healthy(deferred) // the hook's wrapper, callReady, ends the warm-up if the hook passes
+		for warmingUp.Err() == nil {
+			_ = healthy(warmingUp) // the hook's wrapper, callReady, ends the warm-up if the hook passes
 			<-tick
 		}
 	}()

@@ -138,20 +138,25 @@ func (r *Restarter) Preempt(ctx context.Context, by string) error {
 	if err := r.MakeWay(ctx, by); err != nil {
 		return err
 	}
+
+	// A drain needs no waiting, because its member does not restart itself.
 	outOfTheWay := func(run tracking.Run) bool { return ended(run) || run.Restart.Drain }
 
 	ctx, cancel := context.WithTimeout(ctx, maxLease+decide.CancelGrace)
 	defer cancel()
-	defer context.AfterFunc(r.withdrawn, cancel)() // this request would hold up the drain
+
+	// r.withdrawn is done once this process exits in favor of its predecessor. Stop waiting then, because this request
+	// would hold up the drain of its clients.
+	defer context.AfterFunc(r.withdrawn, cancel)()
 
 	err := r.c.Record.Until(ctx, outOfTheWay)
 	switch {
 	case r.withdrawn.Err() != nil:
 		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds, Member: r.c.Self,
 			Message: "the rolling restart was cancelled, and the old process is taking over", Remedy: "repeat the rollback"}
-	case err != nil && ctx.Err() == nil:
+	case err != nil && ctx.Err() == nil: // reading the record has failed
 		return record.Unavailable(err)
-	case err != nil:
+	case err != nil: // the wait has timed out, or the caller has given up
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
 			Message: "the rolling restart was cancelled, but a member is still restarting",
 			Remedy:  "repeat the rollback when the status shows that the restart has ended"}

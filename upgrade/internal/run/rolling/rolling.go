@@ -94,30 +94,32 @@ func New(c Config) *Restarter {
 // member has the turn. unproven reports that this is a new process that has not yet stayed ready long enough, so its
 // predecessor must keep standing by. Observe may shut such a process down.
 func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool) {
-	current := cmp.Or(v.Run.Restart, &tracking.Restart{})
-	currentTurn := cmp.Or(current.Turn, &tracking.Turn{})
-	if current.ID != r.id {
-		r.attempt = attempt{id: current.ID}
+	restart := cmp.Or(v.Run.Restart, &tracking.Restart{})
+	activeTurn := cmp.Or(restart.Turn, &tracking.Turn{}) // of any member
+	if restart.ID != r.id {
+		r.attempt = attempt{id: restart.ID} // forget the checks and failures of the last restart
 	}
 
 	local := &v.Local.Restart
-	r.observeTimes(local, current, currentTurn)
+	r.observeTimes(local, restart, activeTurn)
 	local.Standby = r.c.Old.StandsBy()
 	local.BeforeStart = r.c.BeforeStart
 
-	if startedByTurn(v, currentTurn) {
+	if startedByTurn(v, activeTurn) {
 		r.noteCut(ctx, r.c.App.TakeCut())
 	}
-	inRestart := cutoff.Restart(ctx, current.ID)
-	role := r.roleInTurn(v, current, currentTurn)
+
+	// If this member has the turn, this process is either the one that the turn has started, or the one to replace.
+	restartCtx := cutoff.Restart(ctx, restart.ID)
+	role := r.roleInTurn(v, restart, activeTurn)
 	switch {
 	case role == roleNewProcess:
-		r.observeNewProcess(inRestart, v, current)
-	case role == roleOldProcess && currentTurn.State == tracking.Granted && r.failure == nil:
-		r.observeOldProcess(inRestart, v, current)
+		r.observeNewProcess(restartCtx, v, restart)
+	case role == roleOldProcess && activeTurn.State == tracking.Granted && r.failure == nil:
+		r.observeOldProcess(restartCtx, v, restart)
 	}
-	if current.Installed && current.InProgress() {
-		r.observeFile(ctx, local, currentTurn)
+	if restart.Installed && restart.InProgress() { // members start the file at their path, which may be another binary
+		r.observeFile(ctx, local, activeTurn)
 	}
 
 	lease := r.departure.Lease()
@@ -125,7 +127,7 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	local.RequestAge = lease.Age()
 	local.Failure = r.failure
 	local.Confirmed = r.confirmed
-	return r.superviseUnproven(inRestart, v, currentTurn, role)
+	return r.superviseUnproven(restartCtx, v, activeTurn, role)
 }
 
 // A turnRole is the part that this process plays in the current turn of a rolling restart.
@@ -256,6 +258,8 @@ func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Resta
 	if current.Wish == tracking.Cancel {
 		minHealthy = min(minHealthy, decide.CancelGrace)
 	}
+
+	// r.withdrawn is done once this process exits in favor of its predecessor. Such a process is never confirmed.
 	r.confirmed = time.Since(r.readySince) >= minHealthy && r.withdrawn.Err() == nil
 	return nil
 }
@@ -291,14 +295,17 @@ func (r *Restarter) fail(ctx context.Context, current *tracking.Restart, err err
 }
 
 // askBusy returns why the restart must wait for the application or for a long request. It returns nil if nothing delays
-// the restart, the operator has overruled that, or BusyTimeout is used up.
+// the restart, the operator has skipped that check, or BusyTimeout is used up.
 func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
 	skipsBusy := slices.Contains(current.Overrides, api.CheckBusy)
+
+	// r.busy is the last answer, if that was to wait. It is reused until the polling interval of its cause has passed.
 	answerIsRecent := r.busy != nil && time.Since(r.busyAt) < r.delay.Interval
 	if answerIsRecent && !skipsBusy {
 		return r.busy
 	}
 
+	// Forget the last answer, and any work that had outlasted BusyTimeout (overruled).
 	r.busy = nil
 	r.busyAt = time.Now()
 	r.overruled = ""
@@ -315,7 +322,8 @@ func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tra
 		r.busy.Until = r.delay.Until.UTC()
 		r.busy.Owner = "BusyTimeout"
 	case errors.Is(err, departure.ErrStillBusy):
-		r.overruled = err.Error() // reported later, as work that the restart cuts off
+		// BusyTimeout is used up. The unfinished work is reported later, when the restart cuts it off.
+		r.overruled = err.Error()
 	case err != nil:
 		r.c.Log.Warn("the restart does not wait any longer", "because", err)
 	}

@@ -38,11 +38,12 @@ func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error
 		return nil
 	}
 
-	// All other steps write the record. If an installed file has failed, the result says who else has it.
+	// All other steps write the record. If the restart has failed in starting a newly installed file, add to its result
+	// which members have that file.
 	next := s.Run.Restart
 	if next.Installed && next.Status == tracking.Failed && next.Turn != nil {
 		digest := next.Turn.Digest
-		if digest == "" && next.Turn.Member == v.Self {
+		if digest == "" && next.Turn.Member == v.Self { // the turn names no file, but this member knows its own
 			digest = r.file.Digest
 		}
 		next.Result += r.describeHolders(ctx, *v, digest, next.Turn.Member)
@@ -87,15 +88,19 @@ func (r *Restarter) announce(ctx context.Context, v *decide.View, next *tracking
 // Undrain lets clients in again, and withdraws the request to restart.
 func (r *Restarter) Undrain() { r.departure.Undo() }
 
-// ask drains this member, and requests the permission to restart.
+// ask checks and drains this member, and requests the permission to restart. A failure that ends the restart is stored
+// in r.failure.
 func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 	r.check(ctx, v.Run.Restart)
-	if r.failure != nil {
+	if r.failure != nil { // a check has failed
 		return nil
 	}
-	if r.file != v.Local.Restart.File { // the check found that the installed file was replaced, so decide again
+
+	// The check updates r.file. If the installed file is no longer the one in the view, the loop must decide again.
+	if r.file != v.Local.Restart.File {
 		return nil
 	}
+
 	r.wasReady = !r.c.Health.Failing(ctx)
 	if v.Run.Restart.Drain { // the operator has requested only a drain, and stops the server later
 		return r.leaveRotation(ctx, v)
@@ -173,6 +178,9 @@ func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
 // expired. If the restart fails and this process can keep serving, it sets r.failure.
 func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	current := v.Run.Restart
+
+	// With Installed, the restart starts whichever binary is at the server's path. In a hand-over (Overlaps), that
+	// binary may make the data unreadable for this process, which must not resume then.
 	if current.Installed && r.c.App.Restart.Overlaps {
 		ctx = r.guardData(ctx, v)
 	}
@@ -201,7 +209,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	}
 	err := r.c.Turn.Relaunch(ctx, standby, func() { r.stop(ctx) })
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
-		return err
+		return err // this process is shutting down, or cannot serve any more
 	}
 
 	// This process keeps serving.

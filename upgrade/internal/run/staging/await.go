@@ -23,7 +23,8 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 	waiting, stop := context.WithTimeout(ctx, s.c.Timeout)
 	defer stop()
 
-	// A report of a full disk ends the wait early. A fleet continues without such a member.
+	// A report of a full disk cancels the wait, with its refusal as the cause. A fleet, which has shared storage,
+	// continues without such a member instead.
 	waiting, cancel := context.WithCancelCause(waiting)
 	defer cancel(nil)
 	if s.c.Shared == nil {
@@ -42,9 +43,9 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 	switch {
 	case err == nil:
 		return nil, stagingOutcome(&last, run)
-	case errors.As(context.Cause(waiting), &full):
+	case errors.As(context.Cause(waiting), &full): // a member has reported a full disk
 		return full, nil
-	case waiting.Err() != nil:
+	case waiting.Err() != nil: // the wait has timed out, or the caller has given up
 		return nil, s.timeoutRefusal(ctx, err)
 	default:
 		return nil, record.Unavailable(err)

@@ -39,31 +39,32 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 func (t Trust) recordSignatures(head archive.Head) error {
 	binary := t.listedBinary(head)
 	stored := t.Journal.Now()
-	recorded := stored.SignedBy(binary)
-	if len(recorded) == 0 {
+	recordedKeys := stored.SignedBy(binary) // the signers that the journal has so far
+	if len(recordedKeys) == 0 {
 		return nil // the binary was not installed here
 	}
 
-	claimed := head.Signers() // whether or not this binary trusts those keys
-	if !containsAll(claimed, recorded) {
-		return nil // head is not of the release that was installed
+	claimedKeys := head.Signers() // the signers that head names, whether or not this binary trusts them
+	if !containsAll(claimedKeys, recordedKeys) {
+		return nil // head lacks a recorded signer, so it is not of the release that was installed
 	}
-	if containsAll(recorded, claimed) {
+	if containsAll(recordedKeys, claimedKeys) {
 		return nil // head names no new key
 	}
 
 	// If none of the new keys can be verified yet, there is only head to save, and one saved head is enough.
-	verified := t.signersOf(binary, &head)
-	if containsAll(recorded, verified) && stored.SignedHead(binary) != nil {
+	verifiedKeys := t.signersOf(binary, &head)
+	if containsAll(recordedKeys, verifiedKeys) && stored.SignedHead(binary) != nil {
 		return nil
 	}
 
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(recorded, verified))))
-	var pending *archive.Head
-	if !containsAll(all, claimed) {
-		pending = &head
+	// Add the verified keys to the recorded ones. Save head too if some of its signers remain unverified.
+	mergedKeys := slices.Compact(slices.Sorted(slices.Values(slices.Concat(recordedKeys, verifiedKeys))))
+	var headToSave *archive.Head
+	if !containsAll(mergedKeys, claimedKeys) {
+		headToSave = &head
 	}
-	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(binary, all, pending) })
+	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(binary, mergedKeys, headToSave) })
 }
 
 // signersOf returns the IDs of the trusted keys that vouch for binary by signing head, an archive's metadata. It

@@ -58,10 +58,11 @@ func (s *Stager) sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.recordCosigners(ctx) // first, because it reads archives that may be deleted below
-	key := s.sweepKey(run)
+	s.recordCosigners(ctx)        // first, because it reads archives that may be deleted below
+	sweptState := s.sweepKey(run) // the store needs another sweep once this key changes
 	s.c.Prune(ctx, run)
 
+	// keep is nil if the needed blobs cannot be determined now. Nothing is deleted then.
 	keep, err := s.referenced(ctx, decide.WithArchive(run))
 	if err != nil {
 		return err
@@ -79,7 +80,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 		}
 	}
 
-	s.setSweptFor(key)
+	s.setSweptFor(sweptState)
 	return nil
 }
 

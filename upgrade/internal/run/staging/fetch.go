@@ -87,6 +87,7 @@ func (s *Stager) fetchForRequest(ctx context.Context, r *tracking.Run) error {
 		return nil
 	}
 
+	// Fetch nothing unless the archive is missing here, and within this machine's size limit.
 	digest := archive.Digest(r.Archive.Digest)
 	_, err := s.readHead(ctx, digest)
 	missing := errors.Is(err, fs.ErrNotExist)
@@ -100,7 +101,7 @@ func (s *Stager) fetchForRequest(ctx context.Context, r *tracking.Run) error {
 		err = writer.copyShared(ctx, r.Archive)
 	}
 	if err == nil || asNoSpace(err) != nil {
-		return err
+		return err // lack of space is already a refusal
 	}
 	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.HoldersDoNotAnswer, Member: s.c.Self, Err: err,
 		Message: s.c.Self + " cannot fetch the archive", Remedy: "try again, or ask the member that received it"}

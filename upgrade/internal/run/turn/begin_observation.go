@@ -41,6 +41,8 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	}
 
 	var edit func(*journal.Journal)
+
+	// An observation is Late once its run and bake time are over. It is a watch if it has no bake time.
 	observedInRun := t.Started.Observed() && !saved.Bake.Observation().Late
 	switch {
 	case observedInRun && saved.Bake.IsWatch() && !decide.Continues(v.Run, saved.Bake.Run):
@@ -75,6 +77,9 @@ func (t *Trial) upgradedBeforeRun(v *decide.View, target *journal.RollbackTarget
 // time. last is the entry of the last observation.
 func (t *Trial) resumedBake(ctx context.Context, v *decide.View, last journal.Bake) journal.Bake {
 	running := archive.Digest(v.Local.Digest)
+
+	// Continue the last entry, unless it is about another binary, has ended in an automatic rollback (Failed), or
+	// belongs to a rollback run (Restored).
 	bake := last
 	if last.Program != running || last.Failed != "" || last.Restored {
 		bake = journal.Bake{Program: running}
@@ -147,8 +152,9 @@ func (t *Trial) completeBake(ctx context.Context, bake journal.Bake) journal.Bak
 		bake.NoRollback = why
 	}
 
-	// Clear the file that shows how the last process exited, so that a panic from the trial does not count in the
-	// observation. If this process is stopping on request, the file says so, and must stay as it is.
+	// A file shows how the last process exited. At the end of a trial, TakeExit clears it, so that a panic from the
+	// trial does not count in the observation. But if the file says that this process is stopping on request, it must
+	// stay.
 	isStopping := crashlog.PeekExit(t.Started.Program) == crashlog.ExitRequested
 	if t.Started.Booted && t.Started.OnTrial() && !isStopping {
 		crashlog.TakeExit(t.Started.Program)

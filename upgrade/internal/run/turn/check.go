@@ -189,32 +189,32 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 	return result, checks
 }
 
-// addProbe configures the checks of m to start the release's binary briefly, and to store its answer in probed. The
-// pointer is atomic because a check that times out continues in the background.
+// addProbe configures the checks of m to briefly start the binary of the release that loadRelease returns, and to store
+// its answer in probed. The pointer is atomic because a check that times out continues in the background.
 func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Answer],
-	release func(context.Context) (archive.Verified, error)) {
+	loadRelease func(context.Context) (archive.Verified, error)) {
 	m.Probe = func(ctx context.Context) error {
-		rel, err := release(ctx)
+		verified, err := loadRelease(ctx)
 		if err != nil {
 			return err
 		}
-		answer, err := c.probe(ctx, rel)
+		answer, err := c.probe(ctx, verified)
 		probed.Store(&answer)
 		return err
 	}
 
-	rel := m.Release
-	if m.Rollback || rel == nil {
+	upgradeTo := m.Release
+	if m.Rollback || upgradeTo == nil {
 		return
 	}
 
-	// Also check that the new binary could itself be upgraded later.
+	// In an upgrade, also check that the new binary could itself be upgraded later, with the settings from the probe.
 	m.DeadEnd = func(ctx context.Context) string {
 		var settings guard.Settings
 		if answer := probed.Load(); answer != nil {
 			settings = answer.Settings
 		}
-		return c.NextUpgrade.Probed(ctx, *rel, settings)
+		return c.NextUpgrade.Probed(ctx, *upgradeTo, settings)
 	}
 }
 
@@ -283,31 +283,32 @@ func (c *Checker) binaryIn(ctx context.Context, rel archive.Verified) features.B
 	return binary
 }
 
-// probe briefly starts the binary of rel, and verifies the product, version and variant that it reports. It runs a copy
-// next to the installed binary, since the archive store may be mounted noexec.
-func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a guard.Answer, err error) {
-	r := rel.Release()
+// probe briefly starts the binary of a verified release, and checks the product, version and variant that it reports.
+// It runs a copy next to the installed binary, since the archive store may be mounted noexec.
+func (c *Checker) probe(ctx context.Context, verified archive.Verified) (reply guard.Answer, err error) {
+	release := verified.Release()
 	product := c.Started.Identity.Product
-	file := c.Trust.BinaryIn(r)
+	file := c.Trust.BinaryIn(release)
 
-	src, _, err := rel.Open(ctx, file.Name)
+	src, _, err := verified.Open(ctx, file.Name)
 	if err != nil {
-		return a, err
+		return reply, err
 	}
 	defer src.Close()
 
 	path, err := c.Binaries.PlaceProbe(src)
 	if err != nil {
-		return a, err
+		return reply, err
 	}
 	defer os.Remove(path)
 
-	a, err = c.Started.Ask(ctx, c.Started.Binary(path, file.Digest), c.c.ProbeTimeout)
+	reply, err = c.Started.Ask(ctx, c.Started.Binary(path, file.Digest), c.c.ProbeTimeout)
 	if err != nil {
-		return a, err
+		return reply, err
 	}
-	if err := guard.CheckAnswer(a.Answer, product, r.Manifest.Version, file.Platform.Variant); err != nil {
-		return a, &precheck.MismatchError{Err: err, Answer: a.Answer, Product: product, Version: r.Manifest.Version}
+	if err := guard.CheckAnswer(reply.Answer, product, release.Manifest.Version, file.Platform.Variant); err != nil {
+		return reply, &precheck.MismatchError{Err: err, Answer: reply.Answer, Product: product,
+			Version: release.Manifest.Version}
 	}
-	return a, nil
+	return reply, nil
 }

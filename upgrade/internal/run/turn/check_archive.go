@@ -17,36 +17,36 @@ import (
 )
 
 // checkRollbackFromArchive checks a fleet member that lacks the binary for the rollback run, and must install it from
-// an archive. target is the record's description of that archive. Until the archive is fetched, only some checks are
+// an archive. listed is the record's description of that archive. Until the archive is fetched, only some checks are
 // possible, and the result is zero if they pass.
 func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, run *tracking.Run,
-	target tracking.Archive, skip []string) (tracking.Checked, *api.Refusal) {
-	release := c.Release()
-	fetched := run.Status == tracking.Working && !release.IsZero() && string(release.Release().Sums) == target.Sums
-	unchanged := tracking.Checked{Run: run.ID, Target: v.Local.Digest} // the result that goes with a refusal
+	listed tracking.Archive, skip []string) (tracking.Checked, *api.Refusal) {
+	held := c.Release() // the release that this member has verified, which may be zero or another one
+	fetched := run.Status == tracking.Working && !held.IsZero() && string(held.Release().Sums) == listed.Sums
+	resultIfRefused := tracking.Checked{Run: run.ID, Target: v.Local.Digest}
 
 	var err error
 	if fetched {
-		err = c.admitFetched(run, release, target.Version)
+		err = c.admitFetched(run, held, listed.Version)
 	} else {
 		// Predict the result from the record's unverified description.
-		claimed := archive.Manifest{Version: target.Version, Counter: target.Counter}
-		err = c.Trust.AdmitOlder(archive.Release{Manifest: claimed, Unsigned: target.Unsigned})
+		claimed := archive.Manifest{Version: listed.Version, Counter: listed.Counter}
+		err = c.Trust.AdmitOlder(archive.Release{Manifest: claimed, Unsigned: listed.Unsigned})
 	}
 	if err != nil {
-		why := fmt.Sprintf("does not keep %s, and refuses its archive: %v", target.Version, err)
-		return unchanged, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, target.Version))
+		why := fmt.Sprintf("does not keep %s, and refuses its archive: %v", listed.Version, err)
+		return resultIfRefused, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, listed.Version))
 	}
 
-	refusal := c.checkData(ctx, v, journal.RollbackTarget{OldVersion: target.Version}, run.Rules.RestoreData)
+	refusal := c.checkData(ctx, v, journal.RollbackTarget{OldVersion: listed.Version}, run.Rules.RestoreData)
 	if refusal != nil {
-		return unchanged, refusal
+		return resultIfRefused, refusal
 	}
 	if !fetched {
-		return tracking.Checked{}, nil
+		return tracking.Checked{}, nil // the remaining checks need the archive
 	}
 
-	return c.checkMachineForArchive(ctx, run, release, target.Version, skip)
+	return c.checkMachineForArchive(ctx, run, held, listed.Version, skip)
 }
 
 // checkMachineForArchive runs the same checks on release, the fetched archive of the version to, as a rollback to the

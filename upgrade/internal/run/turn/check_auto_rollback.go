@@ -39,12 +39,14 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	facts[reversal.CopyAtRisk] = c.Data.Copies() && c.Data.previousHasOlderLibrary()
 	facts[reversal.Withdrawn] = c.withdrawn(previous)
 
+	// If a rollback has restored the running binary, another one would return to the newer binary, under other rules.
 	occasion := reversal.AfterAcceptance
 	if c.restored() {
 		occasion = reversal.AfterRollback
 	}
 
-	// The Readable hook may be slow, so it is asked only if nothing else forbids the rollback.
+	// The Readable hook may be slow, so it is asked only if nothing else forbids the rollback. After a rollback it is
+	// not asked at all, because the newer binary has read this version's data before.
 	var unreadable string
 	if occasion == reversal.AfterAcceptance && reversal.Decide(facts, occasion).Allows() {
 		var answered bool
@@ -106,8 +108,9 @@ func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 // AskReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
 // "". known is false if there is no reliable answer now, for example because the hook timed out.
 func (c *Checker) AskReadable(ctx context.Context, version string) (why string, known bool) {
-	// After an escape, the hook is not asked. The running binary was then installed because the previous one crashed on
-	// an entry of the log. That proves a fault of the previous binary only once the running one has applied the entry.
+	// Escaped means that the running binary was installed because the previous one crashed on an entry of the log. The
+	// hook is not asked then. The crash is known to be the fault of the previous binary once the running one has caught
+	// up, and has thus applied that entry.
 	if c.journal().Escaped {
 		if !c.Health.CaughtUp(ctx, 0) {
 			return "", false

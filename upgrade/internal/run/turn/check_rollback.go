@@ -66,12 +66,12 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, run trackin
 	releaseTarget := c.Binaries.HoldTarget()
 	defer releaseTarget()
 
-	// A check of the last good release must not change the binary that an automatic rollback restores, so the deferred
-	// call selects the previous one again.
+	// Selecting the target changes which binary an automatic rollback restores. A check of the last good release must
+	// not have that effect, so it restores the original selection afterward.
 	to := run.Archive.Version
-	previous := c.Binaries.PreviousVersion()
-	if to == decide.LastGood(&v.Run) && to != previous {
-		defer c.selectTarget(context.WithoutCancel(ctx), v, previous)
+	selectedBefore := c.Binaries.PreviousVersion()
+	if to == decide.LastGood(&v.Run) && to != selectedBefore {
+		defer c.selectTarget(context.WithoutCancel(ctx), v, selectedBefore)
 	}
 	c.selectTarget(ctx, v, to)
 	result, refusal := c.checkRollbackToPrevious(ctx, v, &run, skip)
@@ -99,6 +99,7 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, run trackin
 // roll back to it. A member that already runs the target version passes. The caller has called Binaries.HoldTarget.
 func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, run *tracking.Run,
 	skip []string) (tracking.Checked, *api.Refusal) {
+	// Target is the binary that this member will run. It stays the running one unless a rollback target is found.
 	result := tracking.Checked{Run: run.ID, Target: v.Local.Digest, Waves: true}
 	target, why := rollbackTarget(c.journal(), run, archive.Digest(v.Local.Digest), v.Local.Version)
 	if why != "" {
@@ -108,6 +109,7 @@ func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, r
 		return result, nil
 	}
 
+	// Old and OldVersion describe the previous binary, which the rollback restores.
 	result.Target = string(target.Old)
 	result.Version = target.OldVersion
 	if keys := c.Trust.Revoked(); len(keys) > 0 {
@@ -135,32 +137,33 @@ func (c *Checker) selectTarget(ctx context.Context, v *decide.View, version stri
 	}
 }
 
-// rollbackTarget looks up in the journal saved which previous binary the rollback run would restore. running and
-// version identify the member's current binary. If target is nil, why explains why the member cannot roll back, or is
-// "" if it already runs the target version.
-func rollbackTarget(saved journal.Journal, run *tracking.Run, running archive.Digest,
-	version string) (target *journal.RollbackTarget, why string) {
-	to := run.Archive.Version
-	previous := saved.Target()
-	hasPrevious := previous != nil && previous.New == running // the entry may be for a binary that was replaced since
-	keepsTarget := hasPrevious && previous.OldVersion == to
+// rollbackTarget looks up in the journal saved which previous binary the rollback run would restore. If target is nil,
+// why explains why the member cannot roll back, or is "" if it already runs the target version.
+func rollbackTarget(saved journal.Journal, run *tracking.Run, runningDigest archive.Digest,
+	runningVersion string) (target *journal.RollbackTarget, why string) {
+	wantedVersion := run.Archive.Version
 
-	if version == to {
+	// The journal's entry says that the binary New can be rolled back to Old. It applies only if New is still running.
+	entry := saved.Target()
+	hasPrevious := entry != nil && entry.New == runningDigest
+	keepsWanted := hasPrevious && entry.OldVersion == wantedVersion
+
+	if runningVersion == wantedVersion {
 		// Two builds may have the same version. The member still rolls back if the run that is being undone installed
 		// its running binary.
-		if keepsTarget && previous.Run == run.RollbackOf {
-			return previous, ""
+		if keepsWanted && entry.Run == run.RollbackOf {
+			return entry, ""
 		}
 		return nil, ""
 	}
 
 	if !hasPrevious {
-		return nil, fmt.Sprintf("runs %s, and does not keep %s", version, to)
+		return nil, fmt.Sprintf("runs %s, and does not keep %s", runningVersion, wantedVersion)
 	}
-	if !keepsTarget {
-		return nil, fmt.Sprintf("runs %s and keeps %s, not %s", version, previous.OldVersion, to)
+	if !keepsWanted {
+		return nil, fmt.Sprintf("runs %s and keeps %s, not %s", runningVersion, entry.OldVersion, wantedVersion)
 	}
-	return previous, ""
+	return entry, ""
 }
 
 // refuse returns the error that this member cannot roll back. why continues a sentence that begins with its ID.
@@ -177,8 +180,8 @@ func (c *Checker) refuse(reason, why, remedy string) *api.Refusal {
 // rollForward is the remedy where no rollback is possible.
 const rollForward = "build a newer release instead, and install that"
 
-// checkTarget verifies that the previous binary on disk matches target and can read the data. With restore, it verifies
-// instead that the copy of the data can be restored.
+// checkTarget verifies that the previous binary on disk is target.Old, the one that the rollback is to restore, and
+// that it can read the data. With restore, the copy of the data must be restorable instead of the data readable.
 func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journal.RollbackTarget,
 	restore bool) *api.Refusal {
 	to := target.OldVersion

@@ -23,11 +23,12 @@ func (t *Turn) CleanUp(ctx context.Context) error {
 	t.mu.Unlock()
 
 	if err := t.Binaries.Discard(ctx); err != nil {
+		// The files of an abandoned turn must be gone before that turn is closed.
 		if mustClose || ctx.Err() != nil {
 			return fmt.Errorf("upgrade: discard the prepared files: %w", err)
 		}
 
-		// The files are not from a turn of this member. The checks will report them.
+		// There is no turn to close, so the files are only leftovers. The pre-upgrade checks will report them.
 		t.Log.Warn("cannot remove leftover files next to the binary", "error", err)
 		return nil
 	}
@@ -38,22 +39,24 @@ func (t *Turn) CleanUp(ctx context.Context) error {
 	return t.editJournal(func(j *journal.Journal) { *j = j.Closed() })
 }
 
-// NoteEnded records in the journal which runs have ended, given the current run r. Restoring a backup rewinds the
-// record but not the journal, so the member can recognize an old run that reappears.
-func (t *Turn) NoteEnded(r *tracking.Run) {
+// NoteEnded records in the journal which runs have ended, given the current run. Restoring a backup rewinds the record
+// but not the journal, so the member can recognize an old run that reappears.
+func (t *Turn) NoteEnded(current *tracking.Run) {
 	saved := t.journal()
 	if saved.Broken != nil || t.Started.Program.Path == "" {
 		return // there is no journal to write
 	}
 
+	// The journal's own run has ended if the current one has replaced it, as happens while this member is down.
 	var ended []string
-	replaced := saved.Run != "" && r.ID != "" && saved.Run != r.ID // r replaced that run while this member was down
+	replaced := saved.Run != "" && current.ID != "" && saved.Run != current.ID
 	if replaced && !saved.HasEnded(saved.Run) {
 		ended = append(ended, saved.Run)
 	}
-	over := !r.Started.IsZero() && !r.Ended.IsZero()
-	if over && !saved.HasEnded(r.ID) {
-		ended = append(ended, r.ID)
+
+	currentIsOver := !current.Started.IsZero() && !current.Ended.IsZero()
+	if currentIsOver && !saved.HasEnded(current.ID) {
+		ended = append(ended, current.ID)
 	}
 	if len(ended) == 0 {
 		return

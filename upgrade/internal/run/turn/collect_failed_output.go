@@ -15,9 +15,9 @@ func (p *Parts) trace() crashlog.Trace {
 	return crashlog.Trace{Program: p.Started.Program, Run: p.journal().Run}
 }
 
-// CollectOutput saves the last output of the new binary if it has failed, and removes the marker file once the turn and
-// the observation are over. The loop calls it before each step, so the output is available before the failure is
-// recorded.
+// CollectOutput saves the last output of the new binary if it has failed. Once the turn and the observation are over,
+// it removes the trace, the marker file that locates that output. The loop calls it before each step, so the output is
+// available before the failure is recorded.
 func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
 	// Drop the output of any other run.
 	hasRun := v.Run.Status != tracking.None
@@ -36,7 +36,7 @@ func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
 		t.Output.Set(saved.Run, t.trace().Read(ctx))
 	}
 
-	// The marker is needed for as long as the new binary can still fail.
+	// Remove the trace once the new binary can no longer fail in its turn or its observation.
 	own := v.Run.Turn(t.Self)
 	acceptedForGood := own != nil && own.State == tracking.Accepted && !decide.Observes(&v.Run)
 	turnOver := failed || saved.Idle() || acceptedForGood

@@ -16,6 +16,7 @@ func (t *Turn) Hold(ctx context.Context, v *decide.View) error {
 		return err
 	}
 
+	// This member can never hold the release. That fails its turn if it has one, or the run of a standalone server.
 	if v.Run.Turn(t.Self) != nil {
 		return t.fail(ctx, v, rejection.Reason, rejection.Text)
 	}
@@ -23,6 +24,8 @@ func (t *Turn) Hold(ctx context.Context, v *decide.View) error {
 		return t.Apply(ctx, v, v.FailRun(v.Draft(), t.Self, rejection.Reason, t.Self+" "+rejection.Text))
 	}
 
+	// Any other member gives the outcome as the result of its checks. Reject also adds the rejection to the member's
+	// report, unless the member needs no archive.
 	needsArchive := t.Staging.Reject(ctx, v, *rejection)
 	if !needsArchive {
 		// This member already runs the release, so it passes without the archive.

@@ -22,33 +22,34 @@ type Solo struct {
 
 // Solo upgrades this member like a standalone server, with a private in-memory record, up to the restart. The next
 // process finds no turn, and finishes its trial independently. Solo returns nil only if the server is shutting down or
-// the application is busy, and otherwise the reason why it has not restarted. Only the loop calls it; shared is the
-// loop's view of the shared record.
-func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
-	solo := t.newSoloTurn(s)
+// the application is busy, and otherwise the reason why it has not restarted. Only the loop calls it, with its view of
+// the shared record.
+func (t *Turn) Solo(ctx context.Context, sharedView decide.View, s Solo) error {
+	// The steps are taken by a second Turn, which has the private record.
+	soloTurn := t.newSoloTurn(s)
 	defer func() {
-		solo.Undrain()
+		soloTurn.Undrain()
 		t.traceRemoved = false // the solo turn may have created a marker file
-		t.restarting.Store(solo.Restarting())
+		t.restarting.Store(soloTurn.Restarting())
 	}()
 
 	// Write the run, and then take its steps. A conflict only means that the record must be read again.
-	err := solo.Record.Swap(ctx, decide.View{}, s.Run)
+	err := soloTurn.Record.Swap(ctx, decide.View{}, s.Run)
 	for ctx.Err() == nil && (err == nil || errors.Is(err, tracking.ErrConflict)) {
-		v, readErr := solo.Record.ReadAll(ctx)
+		soloView, readErr := soloTurn.Record.ReadAll(ctx)
 		if readErr != nil {
 			return unlessShuttingDown(ctx, readErr)
 		}
-		if why := s.whyEnded(&v.Run, shared.Local.Version); why != nil {
+		if why := s.whyEnded(&soloView.Run, sharedView.Local.Version); why != nil {
 			return why
 		}
 
-		step := solo.nextSoloStep(&v, s, shared.Local.Digest)
-		aboutToDrain := step.Do == decide.ActRequestRestart && !v.Local.Drained
-		if aboutToDrain && t.AskBusy(ctx, &shared) {
+		step := soloTurn.nextSoloStep(&soloView, s, sharedView.Local.Digest)
+		aboutToDrain := step.Do == decide.ActRequestRestart && !soloView.Local.Drained
+		if aboutToDrain && t.AskBusy(ctx, &sharedView) {
 			return nil
 		}
-		err = solo.doOrWait(ctx, &v, step)
+		err = soloTurn.doOrWait(ctx, &soloView, step)
 	}
 	return unlessShuttingDown(ctx, err)
 }

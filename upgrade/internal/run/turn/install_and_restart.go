@@ -29,7 +29,9 @@ func (e *FatalError) Unwrap() error { return e.err }
 // writes that can be done early come first, because a standalone server still serves during them. The order of the
 // steps determines what a crash leaves behind; see package journal.
 func (t *Turn) Restart(ctx context.Context, v decide.View) error {
-	if v.Standalone() && v.Run.Wish == tracking.Cancel { // its clients have not been drained yet
+	// A standalone server has not drained its clients yet, so it can still obey a cancellation: its turn goes back to
+	// Prepared, without the request.
+	if v.Standalone() && v.Run.Wish == tracking.Cancel {
 		const text = "did not use its permission to restart: the run was cancelled"
 		withdrawRequest := func(own *tracking.Turn) {
 			own.Asked = ""
@@ -37,12 +39,16 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 		}
 		return t.Apply(ctx, &v, v.TurnStep(t.Self, tracking.Prepared, text, withdrawRequest))
 	}
+
+	// A fleet member that catches up on its own may have lost its permission meanwhile.
 	if err := t.permitted(ctx); err != nil {
 		return err
 	}
 
 	// The rename installs exactly this file, or nothing if it has changed since Prepare.
 	prepared, _ := durable.OS{}.Lstat(t.Started.Program.NextPath())
+
+	// If the installed binary was replaced manually since Prepare, the turn fails or begins again.
 	if step := t.checkManualInstall(ctx, &v); step.Do != decide.ActNothing {
 		return t.Apply(ctx, &v, step)
 	}
@@ -53,6 +59,7 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 		return nil
 	}
 
+	// Give the permission back if it has expired, or if this member has become the leader.
 	step, err := t.checkPermission(ctx, v)
 	if err != nil {
 		return err
@@ -66,7 +73,7 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 		return nil // shutting down; the next start continues
 	}
 	if err != nil {
-		t.noteInJournal(markAborted(err))
+		t.noteInJournal(markAborted(err)) // the control loop then fails the turn
 		return nil
 	}
 
@@ -88,7 +95,9 @@ func (t *Turn) recordReplacing(v *decide.View, prepared durable.Info) error {
 		upgradeAnalysis = t.nextAnalysis(v)
 	}
 
-	t.Started.WatchApply(false) // the escape is disarmed below
+	// The escape lets a last voter start its new binary without permission, if the old one keeps crashing in Apply.
+	// That binary is about to be installed anyway, so stop watching Apply, and clear the journal's Escape.
+	t.Started.WatchApply(false)
 	return t.editJournal(func(j *journal.Journal) {
 		j.Phase = journal.PhaseReplacing
 		j.NewFile = binfile.StampOf(prepared)
@@ -116,7 +125,9 @@ type restartProgress struct {
 // to install. The caller has started the watchdog, if one is needed.
 func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared durable.Info) error {
 	var progress restartProgress
-	rest, err := t.beginInstall(ctx) // rest is the final rename, or nil if nothing could be done in advance
+
+	// Do what is possible while the server still serves. pendingRename is nil if nothing could be done in advance.
+	pendingRename, err := t.beginInstall(ctx)
 	if err != nil {
 		return t.failInstall(ctx, &v, progress, err)
 	}
@@ -137,7 +148,8 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 		return t.failInstall(ctx, &v, progress, err)
 	}
 
-	// Stop may have taken long, or this process may have been frozen, and the run may be over.
+	// The permission to restart is a lease. If Stop took long, or this process was frozen, the lease has expired and
+	// the run may be over. Install nothing then: restart a stopped application, or else give the permission back.
 	if t.departure.Lease().Expired() {
 		if progress.stopped {
 			return t.restartUnchanged(ctx)
@@ -150,7 +162,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 	if ctx.Err() != nil {
 		return nil
 	}
-	if err := t.Binaries.Install(ctx, rest); err != nil {
+	if err := t.Binaries.Install(ctx, pendingRename); err != nil {
 		return t.failInstall(ctx, &v, progress, err)
 	}
 	progress.installed = true
@@ -161,7 +173,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 			t.Log.Warn("cannot record in the journal that the new binary is installed", "error", err)
 		}
 	}
-	return t.startInstalled(ctx, &v, progress, rest)
+	return t.startInstalled(ctx, &v, progress, pendingRename)
 }
 
 // drainAndRecheck drains the clients unless that is done, and makes sure that the application may still be stopped. If
@@ -177,7 +189,8 @@ func (t *Turn) drainAndRecheck(ctx context.Context, v *decide.View) (ok bool, er
 		}
 	}
 
-	// After a short drain, the check that the server can start again is not repeated, since clients would wait for it.
+	// The check that the server can start again ran before the drain. While it is recent, it is not repeated, because
+	// the drained clients would have to wait for it.
 	if time.Since(t.currentRequest().checkedAt) <= RecheckAfter {
 		return true, nil
 	}
@@ -189,10 +202,10 @@ func (t *Turn) drainAndRecheck(ctx context.Context, v *decide.View) (ok bool, er
 	return true, nil
 }
 
-// startInstalled starts the binary that was just installed, and recovers if that fails. rest is nil unless the
-// installation was split in two, in which case its final rename is not yet durable.
+// startInstalled starts the binary that was just installed, and recovers if that fails. splitInstall is set if the
+// installation was done in two halves, in which case its final rename is not yet durable.
 func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress restartProgress,
-	rest *swap.HalfCommit) error {
+	splitInstall *swap.HalfCommit) error {
 	handOver := t.c.App.Restart.Overlaps
 	t.Life.Idle() // a hand-over lasts for the whole trial
 
@@ -218,7 +231,8 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 		return nil // shutting down; the next start continues
 	}
 
-	if rest != nil { // complete the split installation, because abortRestart can undo only a completed one
+	// abortRestart can undo only a completed installation, so complete one that was split.
+	if splitInstall != nil {
 		err = errors.Join(err, t.Binaries.Install(ctx, nil))
 	}
 	return t.abortRestart(ctx, v, progress, err)
@@ -298,10 +312,12 @@ func (t *Turn) renewStopWait(ctx context.Context, runID string, waiting *trackin
 	})
 }
 
-// undoInstall restores the running binary at its path after the restart has failed with cause. It returns the journal
-// edit that records the failure, and cause joined with any further error.
+// undoInstall restores the running binary at its path after the restart has failed with cause. installed means that the
+// installation had succeeded. It returns the journal edit that records the failure, and cause joined with any further
+// error.
 func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
 	cause error) (func(*journal.Journal), error) {
+	// Even a failed installation may have renamed the new binary into place. If not, there is nothing to restore.
 	if !installed && !t.installedDespite(ctx, v, cause) {
 		return markAborted(cause), cause
 	}
@@ -317,7 +333,7 @@ func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
 	abort := markAborted(cause)
 	recordFailure := func(j *journal.Journal) {
 		abort(j)
-		if !targetKept {
+		if !targetKept { // the machine no longer has the rollback target that Kept describes
 			j.Kept = nil
 		}
 	}

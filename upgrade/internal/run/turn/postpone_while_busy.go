@@ -34,12 +34,13 @@ func (t *Turn) ObserveBusy(v *decide.View) {
 // v.Local.Busy and polls the cause in the background. After BusyTimeout, or if the hook fails, it records a warning.
 // ObserveBusy must be called first.
 func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
-	run := t.postponed.run
+	run := t.postponed.run // the run that the application may delay, or "" if there is none
 	if run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
 		t.departure.SkipBusy()
 		return false
 	}
 
+	// If the hook has failed or BusyTimeout is used up, the restart goes on. Warn of that only once.
 	delay, err := t.departure.Busy(ctx, run)
 	if err != nil && ctx.Err() == nil && !t.postponed.warned {
 		t.postponed.warned = t.addLine(ctx, *v, decide.LineWarning, "its upgrade goes on, although "+err.Error())

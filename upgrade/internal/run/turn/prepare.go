@@ -32,13 +32,14 @@ type preparation struct {
 // Prepare records the turn in the journal, and writes the new binary next to the running one. It then marks the turn as
 // prepared in the record, or as failed.
 func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
+	// A rollback installs the previous binary (usesPrevious), unless this member has to take it from an archive.
 	prep := &preparation{
 		own:          *v.Run.Turn(t.Self),
 		release:      t.Release(),
 		usesPrevious: v.Run.Kind == tracking.KindRollback && !t.c.Checker.usesArchive(*v),
 	}
 
-	// Check that the release may be installed, unless the journal shows that it was valid when this run began.
+	// A release from an archive must be admitted, unless the journal shows that it was valid when this run began.
 	saved := t.journal()
 	admitted := saved.Run == v.Run.ID && saved.Admitted
 	if !prep.usesPrevious && !admitted {
@@ -48,7 +49,9 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 		}
 	}
 
-	if health.Waives(v.Run) { // in any other run, the loop has just checked readiness
+	// If the run waives readiness, the application may be unready now, so note that. In any other run, the loop has
+	// just checked that it is ready.
+	if health.Waives(v.Run) {
 		prep.unready = t.Health.Ready(ctx)
 	}
 

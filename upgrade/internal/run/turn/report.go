@@ -134,31 +134,31 @@ func (t *Turn) downtime() time.Duration {
 }
 
 // recordCheckedBinary records in the journal which binary was running when this machine was checked for the run,
-// because the turn may replace only that binary. last is the member's previous report.
-func (t *Turn) recordCheckedBinary(v *decide.View, last tracking.Report) {
+// because the turn may replace only that binary. oldReport is the member's report before the update in progress.
+func (t *Turn) recordCheckedBinary(v *decide.View, oldReport tracking.Report) {
 	saved := t.journal()
 	alreadyRecorded := saved.Run == v.Run.ID
 	if v.Run.Status != tracking.Working || alreadyRecorded || !saved.Idle() {
 		return
 	}
 
-	result := t.c.Checker.result(v.Run.ID)
+	ownResult := t.c.Checker.result(v.Run.ID) // nil unless this process has run the checks
 	var checkedBinary string
 	switch {
-	case last.Checked != nil && last.Checked.Run == v.Run.ID:
-		// A process with an older library version ran the checks without recording its binary.
-		checkedBinary = last.Program
-	case result != nil:
+	case oldReport.Checked != nil && oldReport.Checked.Run == v.Run.ID:
+		// A process with an older library version has reported the checks, without recording its binary.
+		checkedBinary = oldReport.Program
+	case ownResult != nil:
 		checkedBinary = v.Local.Digest
 	default:
 		return // the checks have not run yet
 	}
 
-	passed := result != nil && result.Text == "" // Text describes a failed check
+	passed := ownResult != nil && ownResult.Text == "" // Text describes a failed check
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.ForRun(v.Run.ID, archive.Digest(checkedBinary))
 		// Passed checks show that the release was valid here, unless the member already runs it.
-		j.Admitted = passed && result.Target != v.Local.Digest
+		j.Admitted = passed && ownResult.Target != v.Local.Digest
 	})
 	if err != nil { // the turn can proceed without the entry
 		t.Log.Warn("cannot record the running binary in the journal", "error", err)

@@ -17,11 +17,11 @@ func (t *Turn) Startable(ctx context.Context, skip []string) error {
 }
 
 // Relaunch starts the binary at the server's path, for a rolling restart. It calls stop when the drained application
-// has to stop. standby is the context for the restart method. Unless the restart fails, Relaunch returns nil once ctx
-// is done. After any error except a *FatalError, this process can keep serving.
+// has to stop. In a hand-over, canceling standby gives up waiting for the new process. Unless the restart fails,
+// Relaunch returns nil once ctx is done. After any error except a *FatalError, this process can keep serving.
 func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
-	stopped := t.c.App.StopsFirst()
-	if stopped {
+	appStopped := t.c.App.StopsFirst()
+	if appStopped {
 		stop()
 	}
 	if ctx.Err() != nil {
@@ -34,17 +34,19 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 	}
 	t.Life.Idle()          // the control loop is not overdue, however long the restart takes
 	t.Started.ExpectExit() // the exit of this process is no crash
-	t.watchRestart(ctx)    // may start a watchdog, which Watchdog.Over dismisses below
-	err := t.exec(standby) // in a hand-over, canceling standby gives up waiting for the new process
+	t.watchRestart(ctx)    // may start a watchdog
+	err := t.exec(standby)
 	endWait()
 
+	// The restart method has succeeded, or the server is shutting down anyway.
 	if err == nil || ctx.Err() != nil {
-		t.Started.Watchdog.Over()
-		<-ctx.Done() // a supervisor stops this process
+		t.Started.Watchdog.Over() // dismiss the watchdog
+		<-ctx.Done()              // a supervisor stops this process
 		return nil
 	}
 
-	canServe := !stopped && !errors.Is(err, restart.ErrNotReacquired)
+	// The restart has failed. This process serves on if its application runs, and it has reacquired what it released.
+	canServe := !appStopped && !errors.Is(err, restart.ErrNotReacquired)
 	if canServe {
 		t.Started.Watchdog.Over()
 		return err
@@ -52,7 +54,7 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 
 	// Only a new process can serve now. StartOver returns only if it fails.
 	t.Log.Error("the restart method failed, restarting by exec", "error", err)
-	if !stopped {
+	if !appStopped {
 		stop()
 	}
 	err = errors.Join(err, t.Started.StartOver())

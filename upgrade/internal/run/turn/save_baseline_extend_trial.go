@@ -47,9 +47,11 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 		return t.Canary.Baseline(next)
 	}
 
-	// Wait limits the wait for traffic, and Limit the trial of a canary. A short MinHealthy, as in tests and demos,
-	// leaves Limit at zero, except in an automatic run.
+	// Wait is how long the analysis may prolong any trial for lack of traffic.
 	next.Wait = t.AnalysisLimit(&run.Rules)
+
+	// Limit is how long a canary may stay on trial. An automatic run always sets it. Any other run leaves it at zero if
+	// MinHealthy is short, as in tests and demos.
 	shortTrial := limits.ShortensTrials(t.c.Trial.c.Limits.MinHealthy)
 	if next.Automatic || !shortTrial {
 		next.Limit = next.Wait
@@ -123,16 +125,19 @@ func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *trac
 		return comparedUntil, ""
 	}
 
+	// First ask whether canary analysis needs more time.
 	deadline := t.analysisDeadline(v, own)
 	isCanary := own != nil && own.Canary
 	until, awaits = t.Canary.Hold(isCanary, deadline)
 
-	// The replica check comes last, when nothing else delays the acceptance.
+	// If it does not, and MinHealthy has passed, the replica check comes last, and may need time of its own.
 	if until.IsZero() && soaked {
 		var warning string
 		until, warning = t.Integrity.Verify(ctx, isCanary || own == nil)
 		t.addWarning(ctx, v, warning)
-		if until.IsZero() { // the replica check may just have failed the analysis
+
+		// A completed replica check may just have failed the analysis, so ask the analysis again.
+		if until.IsZero() {
 			until, awaits = t.Canary.Hold(isCanary, deadline)
 		}
 	}

@@ -89,7 +89,8 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	}
 	t.wakeWhenWatchdogExits()
 
-	if t.journal().Bake.WitnessPID == 0 { // a witness only notes how the server exits
+	// A watchdog that is merely a witness only notes how the server exits, and needs neither of these.
+	if t.journal().Bake.WitnessPID == 0 {
 		started.Watchdog.StartHeartbeats()
 		started.Watchdog.LendOnce(t.c.Lend)
 	}

@@ -83,13 +83,14 @@ func (v *View) updateOwnAlarm() Step {
 		return Step{}
 	}
 
-	// The alarm stops holding the run when it ends, or when its evidence shows that the release is no worse.
+	// The alarm stops holding the run when it ends, or when the release is no worse than the one that it replaces.
+	// Evidence.LastGood shows the latter: the release is degraded only in comparison with an even earlier version.
 	ended := previous.Alarm != "" && updated.Alarm == ""
 	noWorseThanBefore := updated.Evidence != nil && updated.Evidence.LastGood != ""
 	resumes := v.pausedForAlarm() && (ended || noWorseThanBefore)
 
-	// Held means "paused by the alarm" on a paused run, and "overruled by an operator" on any other. Keep only the
-	// second meaning, or the end of the pause would count as overruling the alarm.
+	// Held is set when the alarm pauses the run, and counts as "overruled by an operator" once the run is not paused.
+	// So clear it on a run that is still paused, or lifting that pause would look like an operator's decision.
 	if ended || resumes {
 		updated.Held = previous.Held && run.Wish != tracking.Pause
 	}
@@ -169,21 +170,23 @@ func (v *View) nextAlarm(
 	previous tracking.RunAnalysis, verdict verdicts, overruled, runOver bool,
 ) (tracking.RunAnalysis, *tracking.Run) {
 	updated := withAccepted(previous, overruled)
-	count, hasNew := v.countForAlarm(updated, verdict)
+	count, hasNewFinding := v.countForAlarm(updated, verdict)
 
-	// Overruling an alarm accepts only its findings, so a new finding raises another.
+	// Raise an alarm if there is none yet. Raise another if an operator has overruled the last one, and the members now
+	// report a finding that the operator has not accepted.
 	firstAlarm := previous.Alarm == "" && count.warrantsAlarm()
-	anotherAlarm := overruled && hasNew
+	anotherAlarm := overruled && hasNewFinding
 	if firstAlarm || anotherAlarm {
-		// Held keeps the alarm from pausing the run again, so clear it unless the finding is still accepted. A finding
-		// without a key, from an older library version, stays accepted only during its run.
+		// A finding from an older library version has no key (MainFinding), and stays accepted only during its run.
 		acceptanceLapsed := runOver && MainFinding(count.first) == ""
-		updated.Held = previous.Held && !hasNew && !acceptanceLapsed
+
+		// Held keeps the alarm from pausing the run again. It stays set only while all findings are accepted.
+		updated.Held = previous.Held && !hasNewFinding && !acceptanceLapsed
 		return v.raiseAlarm(updated, count)
 	}
 
 	endReason := v.whyAlarmEnds(previous, count, verdict, overruled, runOver)
-	changed := refreshAnalysis(&updated, count, verdict, hasNew, endReason)
+	changed := refreshAnalysis(&updated, count, verdict, hasNewFinding, endReason)
 	switch {
 	case endReason != "":
 		return v.endAlarm(updated, endReason)
@@ -194,9 +197,10 @@ func (v *View) nextAlarm(
 }
 
 // refreshAnalysis updates the degraded members and the evidence in state, and reports whether either has changed. count
-// and hasNew are the results of countForAlarm. endReason is set if the alarm of state is about to end.
+// summarizes the members' verdicts, and hasNewFinding means that it is about findings that no operator has accepted.
+// endReason is set if the alarm of state is about to end.
 func refreshAnalysis(
-	state *tracking.RunAnalysis, count verdictCount, verdict verdicts, hasNew bool, endReason string,
+	state *tracking.RunAnalysis, count verdictCount, verdict verdicts, hasNewFinding bool, endReason string,
 ) (changed bool) {
 	// An active alarm gains the newly degraded members.
 	if state.Alarm != "" {
@@ -205,17 +209,18 @@ func refreshAnalysis(
 		state.Degraded = degraded
 	}
 
+	// Choose a replacement for the stored evidence. The candidate is count.first, the result that the count has picked.
 	alarmContinues := state.Alarm != "" && endReason == ""
-	evidence := newerEvidence(state.Evidence, count.first, verdict, alarmContinues)
+	replacement := newerEvidence(state.Evidence, count.first, verdict, alarmContinues)
 
 	// An operator accepts the stored evidence, so it must have the new findings that the status shows.
-	if hasNew && replacesFindings(count.first, state.Evidence) {
-		evidence = count.first
+	if hasNewFinding && replacesFindings(count.first, state.Evidence) {
+		replacement = count.first
 	}
-	if evidence == nil { // the stored evidence stays
+	if replacement == nil {
 		return changed
 	}
-	state.Evidence = withoutSeries(evidence)
+	state.Evidence = withoutSeries(replacement)
 	return true
 }
 
@@ -336,31 +341,32 @@ func (v *View) whyAlarmEnds(
 
 // recoveredFromAlarm reports whether the release is known to have recovered from alarm, which must have evidence. count
 // summarizes the current verdicts.
-func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount, verdict verdicts) bool {
+func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount, verdictOf verdicts) bool {
 	evidence := alarm.Evidence
-	if evidence.Final {
+	if evidence.Final { // the failure is of a kind that cannot recover
 		return false
 	}
 
-	// An alarm about a leader recovers only when a member has passed as the leader.
+	// An alarm about a leader recovers only when the local member, which leads now, has passed as the leader.
 	if evidence.Leader {
-		local := verdict(v.Self)
+		local := verdictOf(v.Self)
 		passedAsLeader := local != nil && local.Leader && local.Verdict == tracking.VerdictPassed
 		if !passedAsLeader {
 			return false
 		}
 	}
 
-	degraded := alarm.Degraded
-	if len(degraded) == 0 { // an older library version raised the alarm
-		degraded = []string{evidence.Member}
+	onceDegraded := alarm.Degraded
+	if len(onceDegraded) == 0 { // an older library version raised the alarm
+		onceDegraded = []string{evidence.Member}
 	}
 
-	// count may miss some of the members that were degraded during the alarm, so each case looks at those too.
+	// A member that was degraded during the alarm may have lost its verdict since, and is then missing from count. So
+	// both kinds of alarm also look at those members.
 	if ofCrashes(alarm) {
-		return v.crashesAreOver(evidence, degraded, verdict) && !count.warrantsAlarm()
+		return v.crashesAreOver(evidence, onceDegraded, verdictOf) && !count.warrantsAlarm()
 	}
-	return !count.warrantsAlarmWithLost(degraded, verdict)
+	return !count.warrantsAlarmWithLost(onceDegraded, verdictOf)
 }
 
 // lostVerdict reports whether a member has lost its verdict or has rolled back, so that a verdictCount omits it.
@@ -428,30 +434,30 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 		next.Alarms = nil
 		return
 	}
+
+	// The list of alarms from earlier runs is passed on. That leaves the alarm of the ending run itself, if any.
 	next.Alarms = v.Run.Alarms
-
-	current := v.Run.Analyzed()
-	if current.Alarm == "" {
+	ending := v.Run.Analyzed()
+	if ending.Alarm == "" {
 		return
 	}
-	current.Deferred = nil
+	ending.Deferred = nil
 
-	// A retry takes the alarm over as its own, unless it is about crashes. Without Held, the alarm can pause the retry
-	// even if an operator had overruled it.
-	if next.RetryOf == v.Run.ID && !ofCrashes(current) {
-		current.Of = next.ID
-		current.Held = false
-		next.Analysis = current
+	// A retry takes that alarm over as its own, unless it is about crashes.
+	if next.RetryOf == v.Run.ID && !ofCrashes(ending) {
+		ending.Of = next.ID
+		ending.Held = false // the alarm can pause the retry, even if an operator had overruled it
+		next.Analysis = ending
 		return
 	}
 
-	// Otherwise the alarm joins next.Alarms, where Held means overruled. It displaces an alarm for the same version, or
-	// the oldest one if the list is full.
-	current.Held = v.alarmOverruled()
-	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(current) }
+	// Otherwise the alarm joins the list of earlier alarms. It displaces one for the same version, or the oldest one if
+	// the list is full.
+	ending.Held = v.alarmOverruled() // in that list, Held means overruled
+	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(ending) }
 	others := slices.DeleteFunc(slices.Clone(next.Alarms), sameVersion)
 	excess := max(0, len(others)+1-maxEarlierAlarms)
-	next.Alarms = append(others[excess:], current)
+	next.Alarms = append(others[excess:], ending)
 }
 
 // OverruleAlarms returns the run, which must not be in progress, with all its alarms overruled by the operator by. The
@@ -502,7 +508,8 @@ func (v *View) alarmHolds() bool {
 		return false
 	}
 
-	// Continue if the old version can no longer read a fleet's shared data, or its members would stay out of service.
+	// The alarm does not hold if the version being replaced (From) can no longer read a fleet's shared data, because
+	// the members that run it would stay out of service.
 	if v.tooOld(v.Run.From) {
 		return false
 	}
@@ -510,7 +517,8 @@ func (v *View) alarmHolds() bool {
 		return false
 	}
 
-	// Continue if the release is no worse than its predecessor, because a dependency may be at fault.
+	// The alarm does not hold if the release is degraded only in comparison with the last good version. It is then no
+	// worse than the release that it replaces, and a dependency may be at fault.
 	if state.Evidence != nil && state.Evidence.LastGood != "" {
 		return false
 	}

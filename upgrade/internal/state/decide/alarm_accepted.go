@@ -86,27 +86,28 @@ func (all verdicts) where(counts func(*tracking.Analysis) bool) verdicts {
 	}
 }
 
-// countForAlarm summarizes the members' verdicts for an alarm, given the findings that operators have accepted. If the
-// new (not accepted) findings warrant an alarm on their own, it counts only those, and hasNew is true. The field first
-// of the result becomes the alarm's evidence.
+// countForAlarm summarizes the members' verdicts for an alarm. A finding is new unless an operator has accepted it, as
+// recorded in accepted. If the new findings warrant an alarm on their own, only those are counted, and hasNew is true.
+// The count's field first is the result that becomes the alarm's evidence.
 func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_ verdictCount, hasNew bool) {
 	all := v.countVerdicts(verdict)
 	if !all.warrantsAlarm() {
 		return all, false
 	}
 
-	// Prefer the new findings that can hold the run: those on members that do worse than with their previous binary.
-	// LastGood is set in the other results, which are degraded only in comparison with the last good version.
-	unaccepted := verdict.where(func(a *tracking.Analysis) bool { return isNew(accepted, a) })
-	worseThanBefore := unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood == "" })
-	if count := v.countVerdicts(worseThanBefore); count.warrantsAlarm() {
+	// First count only the new findings that can hold the run: those on members that do worse than with their previous
+	// binary. Such a result has no LastGood, which marks one that is worse only than the last good version.
+	newFindings := verdict.where(func(a *tracking.Analysis) bool { return isNew(accepted, a) })
+	worseThanPrevious := newFindings.where(func(a *tracking.Analysis) bool { return a.LastGood == "" })
+	if count := v.countVerdicts(worseThanPrevious); count.warrantsAlarm() {
 		return count, true
 	}
 
-	if count := v.countVerdicts(unaccepted); count.warrantsAlarm() {
-		// The members that are worse than before are too few to hold the run, so they are not the evidence.
-		noWorseThanBefore := unaccepted.where(func(a *tracking.Analysis) bool { return a.LastGood != "" })
-		count.first = v.countVerdicts(noWorseThanBefore).first
+	// Those are too few to hold the run, so count all new findings. The evidence must then be a result that holds no
+	// run.
+	if count := v.countVerdicts(newFindings); count.warrantsAlarm() {
+		onlyWorseThanLastGood := newFindings.where(func(a *tracking.Analysis) bool { return a.LastGood != "" })
+		count.first = v.countVerdicts(onlyWorseThanLastGood).first
 		return count, true
 	}
 

@@ -43,19 +43,20 @@ func (v *View) standingUnreported() bool {
 // stalled reports whether a member has reported that it stopped applying the log.
 func (v *View) stalled(id string) bool { return v.standing(id).Stalled }
 
-// Witnesses returns the other members that must confirm that they are applying the log before the step s is taken.
-// transfer reports whether s leads to a leadership transfer.
-func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
-	replacesRun := s.Do == ActSwap && s.Run.ID != v.Run.ID
+// Witnesses returns the other members that must confirm that they are applying the log before step is taken. transfer
+// reports whether step leads to a leadership transfer.
+func (v *View) Witnesses(step Step) (members []cluster.Member, transfer bool) {
+	// step.Run is the run as the step would write it.
+	replacesRun := step.Do == ActSwap && step.Run.ID != v.Run.ID
 	if v.Fleet || v.Run.Status != tracking.Working || replacesRun {
 		return nil, false
 	}
 
 	// A step relies on the other voters if it moves the leadership, or restarts a voter.
-	transfer = s.Do == ActTransferLeadership || slices.ContainsFunc(s.Run.Turns, v.namesNewSuccessor)
+	transfer = step.Do == ActTransferLeadership || slices.ContainsFunc(step.Run.Turns, v.namesNewSuccessor)
 	reliesOnVoters := transfer
-	var accepted []string
-	for _, turn := range s.Run.Turns {
+	var accepted []string // the members whose new binary the step accepts
+	for _, turn := range step.Run.Turns {
 		switch v.witnessedChangeOf(turn) {
 		case changeRestartsVoter:
 			reliesOnVoters = true
@@ -67,13 +68,14 @@ func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 		return nil, false
 	}
 
-	// Ask the members that the step accepts, and the voters that it relies on, if they are able to answer.
+	// Ask the members that the step accepts and, if it relies on voters, those without a turn. Only a healthy member
+	// whose library has features.Watch is able to answer.
 	for _, member := range v.Members {
 		id := string(member.ID)
 		if id == v.Self || !member.Healthy {
 			continue
 		}
-		reliedOn := reliesOnVoters && member.Voter && s.Run.Turn(id) == nil
+		reliedOn := reliesOnVoters && member.Voter && step.Run.Turn(id) == nil
 		isWitness := reliedOn || slices.Contains(accepted, id)
 		if isWitness && v.Supports(id, features.Watch) {
 			members = append(members, member)
@@ -121,21 +123,24 @@ func (v *View) witnessedChangeOf(turn tracking.Turn) witnessedChange {
 	return changeUnwitnessed
 }
 
-// ReliedOn returns the other voters that must stay up if the step s grants a turn or permits a restart. The control
-// loop asks them whether they are shutting down, even if the step needs no witnesses, as in a rollback.
-func (v *View) ReliedOn(s Step) (members []cluster.Member) {
-	if v.Fleet || s.Do != ActSwap || s.Run.ID != v.Run.ID {
+// ReliedOn returns the other voters that must stay up if step grants a turn or permits a restart. The control loop asks
+// them whether they are shutting down, even if the step needs no witnesses, as in a rollback.
+func (v *View) ReliedOn(step Step) (members []cluster.Member) {
+	// Only a step that writes a new state of the current run (step.Run) can grant or permit anything.
+	if v.Fleet || step.Do != ActSwap || step.Run.ID != v.Run.ID {
 		return nil
 	}
 
-	takesVoterDown := slices.ContainsFunc(s.Run.Turns, func(turn tracking.Turn) bool {
+	takesVoterDown := slices.ContainsFunc(step.Run.Turns, func(turn tracking.Turn) bool {
 		if turn.State != tracking.Granted && turn.State != tracking.Restarting {
 			return false
 		}
-		if before := v.Run.Turn(turn.Member); before != nil && before.State == turn.State {
+		if beforeStep := v.Run.Turn(turn.Member); beforeStep != nil && beforeStep.State == turn.State {
 			return false // the turn has passed its gate in an earlier step
 		}
-		// A cluster that needs no quorum may have hundreds of voters, which are too many to ask at every step.
+
+		// A member that does not hold the quorum counts only in a small cluster. One that needs no quorum may have
+		// hundreds of voters, which are too many to ask at every step.
 		return v.holdsQuorum(turn.Member) || len(v.Members) <= LargeCluster
 	})
 	if !takesVoterDown {
@@ -146,7 +151,7 @@ func (v *View) ReliedOn(s Step) (members []cluster.Member) {
 	for _, m := range v.Participants() {
 		id := string(m.ID)
 		otherHealthyVoter := m.Voter && m.Healthy && id != v.Self
-		if otherHealthyVoter && s.Run.Turn(id) == nil {
+		if otherHealthyVoter && step.Run.Turn(id) == nil {
 			members = append(members, m)
 		}
 	}

@@ -21,12 +21,12 @@ func (v View) Coordinate() Step {
 		v = v.WithDown(v.Holder())
 	}
 
-	// Take over only a run that is staging or working. A takeover is a write to the record, and while nothing is
-	// staged, there may be members without this library, which would not understand its log entry.
+	// A run that is neither staging nor working is coordinated without a takeover. A takeover writes to the record, and
+	// while nothing is staged, there may be members without this library, which would not understand that log entry.
 	if v.Run.Status != tracking.Staging && v.Run.Status != tracking.Working {
 		return v.coordinateAtRest()
 	}
-	if v.Run.Boot != v.Boot {
+	if v.Run.Boot != v.Boot { // the run does not name this process as its coordinator yet
 		return v.takeOverRun()
 	}
 
@@ -109,17 +109,19 @@ func (v *View) coordinateWorking() Step {
 		return step
 	}
 
-	// A rolling restart goes first, if an older library version has started this run during one. A drained member that
-	// is permitted to stop (the holder) does not delay the run.
+	// An older library version may have started this run during a rolling restart or drain. The run waits for that to
+	// end, as long as there is no holder: a drained member that is already permitted to stop.
 	if v.Run.Restart.InProgress() && v.Holder() == "" {
 		return Step{}
 	}
 
-	// Grant the next turn. Beside active turns, that needs room in the wave.
+	// Grant the next turn. Without active turns, grant may also end the run, or return a time to wait.
 	mayGrant := v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == ""
 	if mayGrant && noTurns {
 		return v.grant()
 	}
+
+	// Active turns can be joined by another if the wave has room. Otherwise, wait for their next deadline.
 	if mayGrant && v.waveCapacity() > 0 {
 		if step := v.grant(); step.Do != ActNothing {
 			return step

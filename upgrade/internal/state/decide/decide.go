@@ -19,7 +19,7 @@ func Next(v View) Step {
 		return restartStep
 	}
 
-	// Start no other work while drained for the restart.
+	// Nonce is set while this member is drained for the restart. It then starts no other work, and only waits.
 	if v.Local.Restart.Nonce != "" {
 		return restartStep
 	}

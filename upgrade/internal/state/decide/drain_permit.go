@@ -58,7 +58,8 @@ func (v View) BeginDrain(drain tracking.Restart, follows string) (*tracking.Run,
 		return nil, v.AsDrainRefusal(err)
 	}
 
-	// Refuse a drain that could get no turn, because it would keep the member that blocks it from being drained.
+	// Refuse the drain unless the other members can spare this one now. A drain that had to wait would keep the
+	// operator from draining the very member that it waits for.
 	v.Run = *next
 	if err := v.drainGate(member); err != nil {
 		return nil, err
@@ -204,11 +205,13 @@ func (v *View) ReserveDrain(member string) (*tracking.Run, error) {
 	if err := v.drainGate(member); err != nil {
 		return nil, err
 	}
+
+	// The member must still run the process that was drained (OldBoot).
 	if v.currentBoot(member) != drain.Turn.OldBoot {
 		return nil, drainPending(member, member+" has not confirmed that it is still drained")
 	}
 	if v.Holder() != "" {
-		return nil, nil // reserved by an earlier request
+		return nil, nil // an earlier request has already reserved this member's absence
 	}
 
 	step := v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Confirm = noDeadline })

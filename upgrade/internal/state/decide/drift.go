@@ -39,7 +39,8 @@ func (v *View) Drift(id string) (expected string) {
 func (v *View) versionExpectedOn(id, running string) string {
 	run := &v.Run
 
-	// Start from the last version that ran on all members, unless the record has lost a later rollback.
+	// Start from the last version that ran on all members. That version is out of date if a fleet's database has lost a
+	// later rollback: either one that left this version, or one that restored a newer version (BackTo).
 	common := commonVersion(run)
 	if v.rollbackLost(common) || v.precedes(common, v.lostRollback().BackTo) {
 		common = v.latestUsableTarget()
@@ -104,13 +105,14 @@ func (v *View) Committed() bool {
 		return true
 	}
 
-	// Some member has been upgraded since the commit. That voids the commit if all members run the same version, or if
-	// any member of a fleet runs a release beyond its target.
+	// Some member has been upgraded since the commit. The commit is void if all members now run the same version.
 	if v.sharedVersion(ids) != "" {
 		return false
 	}
-	ahead, _ := v.aheadOfTarget()
-	return ahead == ""
+
+	// With mixed versions, the commit stands as long as no member of a fleet runs a release beyond the fleet's target.
+	beyondTarget, _ := v.aheadOfTarget()
+	return beyondTarget == ""
 }
 
 // upgradedSinceCommit reports whether a member keeps a previous binary, and runs a version other than the committed

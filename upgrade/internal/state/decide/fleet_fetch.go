@@ -194,16 +194,16 @@ func (v *View) doneFetching(id string) bool {
 	return !listed || !v.AwaitsCheck(id) || v.skipReason(member) != ""
 }
 
-// grantFetched grants turns to the members in due, which have downloaded and checked the release. If members download
-// it only shortly before their turns, it roughly preserves the planned order. done and all count the finished members
-// and all participants.
+// grantFetched grants turns to members that have downloaded and checked the release. due lists them, with the leader
+// last if it is among them. done and all count the finished members and all participants.
 func (v *View) grantFetched(due []string, done, all int) Step {
-	// The order needs no care if all members fetched up front, or if the leader, which is listed last, is due.
+	// Use due as it is if all members fetched up front, or if the leader is due.
 	if !v.FetchesByWave() || v.isLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
 	}
 
-	// Instead of due, take the checked followers in their planned order.
+	// Members fetch only shortly before their turns, so due just shows who was fastest. To roughly preserve the planned
+	// order, ignore due, and go through the followers in that order.
 	followers := slices.DeleteFunc(v.upcoming(), v.isLeader)
 	window := v.fetchWindow()
 
@@ -287,7 +287,8 @@ func (v *View) fetchTimerExpired(now time.Time, id string, timer stopwatch) bool
 // timeAdmitted starts or restarts the timers of the members that are admitted to fetch the release, and have yet to run
 // their checks. A timer restarts whenever the value that it tracks changes.
 func (t *Timers) timeAdmitted(now time.Time, v *View) {
-	// A download may be queued behind others, so this value changes with the progress of any download.
+	// A timer tracks one of two values. A download may be queued behind others, so the first value changes with the
+	// progress of any download: fewest is the lowest number of unchecked members so far. The second is constant.
 	duringDownload := fmt.Sprint(v.Run.ID, " ", t.fewest)
 	afterDownload := v.Run.ID
 
@@ -299,7 +300,7 @@ func (t *Timers) timeAdmitted(now time.Time, v *View) {
 		timer, timed := t.waits[id]
 		switch {
 		case timer.value == afterDownload:
-			// The timer has restarted for the last time.
+			// The download has ended earlier, and the timer keeps running from then.
 		case !v.downloads(id): // the download has just succeeded or failed
 			t.waits.track(now, id, afterDownload)
 		case timed && v.fetchTimerExpired(now, id, timer):

@@ -176,9 +176,9 @@ func (v *View) TargetRolledBack() bool { return v.rollbackLost(v.Run.Fleet.Targe
 // all members.
 func (v *View) DueRollback() tracking.Outcome {
 	run := &v.Run
-	lost := v.lostRollback()
+	lost := v.lostRollback() // it went from lost.Version to lost.BackTo
 	if lost.Version == "" || lost.BackTo == run.Fleet.Target.Version {
-		return tracking.Outcome{} // the target is correct
+		return tracking.Outcome{} // no rollback was lost, or the target is correct anyway
 	}
 	if run.Status == tracking.Working || run.GoesBack() {
 		return tracking.Outcome{} // a run is about to set the target
@@ -187,10 +187,12 @@ func (v *View) DueRollback() tracking.Outcome {
 		return tracking.Outcome{} // the rollback is recorded, but unfinished
 	}
 
-	// The rollback is due only if a request would now do the same again.
+	// The rollback cannot be repeated if its destination can no longer read the shared data.
 	if v.tooOld(lost.BackTo) {
 		return tracking.Outcome{}
 	}
+
+	// Nor is it due if a rollback request would now restore another version, or undo another release.
 	if v.rollbackTarget() != lost.BackTo || v.VersionUndoneBy(lost.BackTo) != lost.Version {
 		return tracking.Outcome{}
 	}
@@ -201,6 +203,8 @@ func (v *View) DueRollback() tracking.Outcome {
 // the fleet if the run was rewound, restores the outcomes from the local journal, and removes a run that would
 // reinstall a rolled-back release.
 func (v View) repairRecord() Step {
+	// Commits were lost if the local journal has outcomes that the record lacks, or if the run has lost a write that
+	// this member has seen (Rewound).
 	recorded := Outcomes(&v.Run)
 	merged := MergeOutcomes(recorded, v.Local.Outcomes)
 	if !v.Rewound && slices.EqualFunc(merged, recorded, sameOutcome) {
@@ -215,11 +219,11 @@ func (v View) repairRecord() Step {
 		run.Waiting = v.Run.Waiting
 	}
 
-	// Note each rollback that only the journal remembered: one that is in merged, but not in recorded.
+	// Add a note for each rollback that only the journal remembered.
 	for _, outcome := range merged {
 		isRollback := outcome.BackTo != ""
 		if !isRollback || findOutcome(recorded, outcome.Version).At.Equal(outcome.At) {
-			continue
+			continue // an installation, or a rollback that the record already had
 		}
 
 		text := fmt.Sprintf("%s was rolled back to %s, and is not installed again unless it is named",

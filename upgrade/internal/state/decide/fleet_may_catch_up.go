@@ -41,8 +41,11 @@ func (v *View) CatchUpKind() (kind string) {
 		return tracking.KindUpgrade
 	}
 
-	// The member is not behind. It leaves a release that was rolled back, unless an operator has installed it again.
+	// The member is not behind the target. An operator has installed its release again if a new upgrade to that release
+	// has begun, the member has a previous binary, and the release's migration is not retracted.
 	installedAgain := v.unfinished(running) && v.Local.Previous != "" && v.retraction(running) == nil
+
+	// Unless it was installed again, the member leaves a release that was rolled back.
 	if !installedAgain && v.rejectedOnRecord(running) {
 		return tracking.KindRollback
 	}
@@ -122,19 +125,23 @@ func (v *View) MayCatchUp() bool {
 // CatchUpDelayReason returns why the local member must wait before it catches up, or "" if it need not. This is an
 // estimate from heartbeats, because followers do not read the other reports. PermitCatchUp makes the exact check.
 func (v *View) CatchUpDelayReason() string {
-	// A drained member must not restart, because its new process would be mistaken for the return from the drain.
-	holder := v.Holder()
-	if holder == v.Self && v.Run.Restart.Turn.OldBoot == v.Boot {
+	drainedMember := v.Holder() // is permitted to stop at any time; "" if there is none
+
+	// The process that was drained (OldBoot) must not restart, because its successor would be mistaken for the return
+	// from the drain.
+	if drainedMember == v.Self && v.Run.Restart.Turn.OldBoot == v.Boot {
 		return "it is drained"
 	}
 	if v.Local.Committing {
 		return "it waits until its Committed hook returns"
 	}
 
-	// A member that is out of service (outdated or not ready) waits for no other member.
+	// An outdated member is out of service, so it waits for no other member.
 	if v.Outdated() != "" {
 		return ""
 	}
+
+	// A member that is not ready is out of service too, but may catch up only if readiness is not required.
 	if v.Local.Presence.Unready {
 		rollsBack := v.CatchUpKind() == tracking.KindRollback || v.Local.BelowFloor
 		if rollsBack || v.TargetWaivesReadiness() {
@@ -143,19 +150,19 @@ func (v *View) CatchUpDelayReason() string {
 		return "it waits until it is ready"
 	}
 
-	// Wait for a rolling restart or drain, but not for another member that is permitted to stop, which may take hours.
-	reservedForOther := holder != "" && holder != v.Self
-	if v.Run.Restart.InProgress() && !reservedForOther {
+	// Wait for a rolling restart or drain. The exception is another member's completed drain, which may last for hours.
+	otherIsDrained := drainedMember != "" && drainedMember != v.Self
+	if v.Run.Restart.InProgress() && !otherIsDrained {
 		return "it waits for the rolling restart"
 	}
 
-	slots := v.slots()
+	slots := v.slots() // the members that are permitted to catch up
 	if len(slots) >= MaxCatchingUp && !slices.Contains(slots, v.Self) {
 		return "it waits for the members that are catching up"
 	}
 
 	othersUp := memberIDsWhere(v.Members, func(id string) bool {
-		mayStop := id == v.Self || id == holder || slices.Contains(slots, id)
+		mayStop := id == v.Self || id == drainedMember || slices.Contains(slots, id)
 		return !mayStop && v.Healthy(id)
 	})
 	if len(othersUp) < v.MinAvailable {
@@ -176,15 +183,18 @@ func (v View) PermitCatchUp() error {
 		return nil // its restart costs nothing
 	}
 
-	// A serving member must be in the queue. Those ahead of it count as down, and those behind wait for it.
+	// A serving member must be in the queue of members that catch up.
 	place := slices.Index(v.Run.Fleet.CatchingUp, v.Self)
 	if place < 0 {
 		return errors.New(changed)
 	}
+
+	// Adjust this copy of the view for checkLimits. Only the members ahead in the queue count as down, because those
+	// behind wait for this one.
 	v.Run.Fleet.CatchingUp = v.Run.Fleet.CatchingUp[:place]
 
-	// Apply the limits of the run that set the target. The plan is dropped, because AllowOutage applied only to the
-	// run.
+	// The limits are those of the run that set the target. The plan is dropped, because its AllowOutage applied only
+	// during the run.
 	v.Run.Rules = v.targetTerms().Rules
 	v.Run.By = ""
 	v.Plan = tracking.Plan{}

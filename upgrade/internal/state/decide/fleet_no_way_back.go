@@ -19,20 +19,20 @@ func (v *View) ShareIrreversible() Step {
 		return Step{}
 	}
 
-	// The history lists the minimum versions in ascending order, and its first entry is permanent. Insert the local
-	// version below any higher ones, since it must survive their retraction.
+	// The history lists the minimum versions in ascending order. The running version belongs below any higher ones, so
+	// that it still applies if they are retracted.
 	history := v.limitHistory()
-	place := len(history)
-	for place > 0 && v.precedes(running, history[place-1]) {
-		place--
+	insertAt := len(history)
+	for insertAt > 0 && v.precedes(running, history[insertAt-1]) {
+		insertAt--
 	}
-	if place == 0 {
-		return Step{} // the permanent limit is higher
+	if insertAt == 0 {
+		return Step{} // even the first entry, which is permanent, is higher than the running version
 	}
-	if history[place-1] == running {
+	if history[insertAt-1] == running {
 		return Step{} // recorded already
 	}
-	history = slices.Insert(history, place, running)
+	history = slices.Insert(history, insertAt, running)
 
 	run := v.Draft()
 	run.Waiting = v.Run.Waiting
@@ -69,6 +69,7 @@ func (v View) NoteCommit(run *tracking.Run, version string) {
 	fleet.Before = tracking.Archive{}
 	fleet.Terms.BakeEnds = time.Time{}
 
+	// Normally the committed version becomes the minimum (Oldest). Without a history (Limits), it cannot be retracted.
 	if !v.tooOld(version) {
 		fleet.Oldest = version
 		fleet.Limits = nil
@@ -163,7 +164,8 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 		run.SetNote(tracking.RunNote{Of: run.ID, By: by, Cancel: true, Note: note})
 	}
 
-	// The previous minimum version applies again. checkRetractable has made sure that there is one.
+	// Drop version from the history of minimums, so that the minimum before it applies again. checkRetractable has made
+	// sure that version is the last entry, and not the only one.
 	fleet := &run.Fleet
 	history := v.limitHistory()
 	fleet.Limits = history[:len(history)-1]

@@ -165,16 +165,19 @@ func (v *View) upgradeFinished() bool {
 	return finished(&v.Run) && v.Run.Kind != tracking.KindRollback
 }
 
-// movedBeyondTarget reports whether member id runs a release that a rollback should undo. target is the fleet's target
-// version, and the member's version must be neither target nor older. runByAll is the version that all reporting
-// members run, or "".
+// movedBeyondTarget reports whether member id runs a release that a rollback should undo. The caller has established
+// that the member runs neither target, the fleet's target version, nor an older one. runByAll is the version that all
+// reporting members run, or "".
 func (v *View) movedBeyondTarget(id, target, runByAll string) bool {
 	running := v.runningVersion(id)
 	if v.upgradeFinished() {
+		// A version in Past is one that an upgrade has replaced. The member has then not moved: an upgrade to an older
+		// version has skipped it.
 		if slices.Contains(v.Run.Fleet.Past, running) {
-			return false // an upgrade to an older version has skipped the member
+			return false
 		}
 	} else {
+		// The last run is no finished upgrade, so a release that a turn has installed, or that is rejected, is undone.
 		lastTurn := v.Reports[id].Last
 		installedInTurn := lastTurn != nil && lastTurn.Version == running
 		if installedInTurn || v.isRejected(running) {
@@ -310,11 +313,12 @@ func (v *View) lostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bo
 		absentFor = max(absentFor, v.Now.Sub(wait.Since))
 	}
 
-	// Wait as long as a start may take, but not beyond the turn's timeout.
-	startTime := max(turn.Confirm, SkipTimeout)
-	left = min(startTime-absentFor, v.turnEnds(turn).Sub(v.Now))
+	// Wait as long as a start may take, but not beyond the turn's timeout. Confirm is the time that the restarted
+	// binary has to become healthy.
+	startLimit := max(turn.Confirm, SkipTimeout)
+	left = min(startLimit-absentFor, v.turnEnds(turn).Sub(v.Now))
 
-	// An evicted member is awaited only until its trial would have timed out.
+	// An evicted member is awaited only until that time to become healthy is up.
 	if _, listed := v.MemberOf(id); !listed {
 		left = min(left, turn.Confirm-v.Local.InStateFor[id])
 	}

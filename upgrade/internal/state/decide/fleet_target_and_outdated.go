@@ -110,10 +110,10 @@ func withPast(past []string, version string) []string {
 	return append(slices.Clone(past[excess:]), version)
 }
 
-// setTarget makes the release of the finished run the fleet's target version, and updates the rollback target. run is a
-// draft.
+// setTarget makes the release of the finished run the fleet's target version, and updates the rollback target. It edits
+// run, a draft, and reads the state before that edit from v.
 func (v *View) setTarget(run *tracking.Run) {
-	// Store the rejected versions, since some follow only from the fields that change here.
+	// Store the list of rejected versions. Some of them are only derived from fleet fields, which are reset here.
 	run.Rejected = v.Rejected()
 	fleet := &run.Fleet
 	fleet.Undone = ""
@@ -136,7 +136,7 @@ func (v *View) setTarget(run *tracking.Run) {
 	}
 	v.noteHealthy(fleet)
 
-	// The target no longer counts as replaced.
+	// Past lists the versions that upgrades have replaced, so the new target must not be in it.
 	isTarget := func(past string) bool { return past == fleet.Target.Version }
 	fleet.Past = slices.DeleteFunc(slices.Clone(fleet.Past), isTarget)
 }

@@ -134,9 +134,9 @@ func (v *View) grantInFleet() Step {
 	var (
 		due       = make([]string, 0, len(participants)) // followers that have passed their checks
 		dueLeader *cluster.Member                        // the leader, if it has passed its checks
-		skipped   []string
-		done      int
-		unchecked int
+		skipped   []string                               // members that cannot take a turn now
+		done      int                                    // members that have the release
+		unchecked int                                    // members whose checks are still to come
 	)
 	for i, member := range participants {
 		id := string(member.ID)
@@ -153,7 +153,7 @@ func (v *View) grantInFleet() Step {
 			return Step{Wait: v.fleetSkipTimeout() - waited}
 		case checked == nil:
 			unchecked++
-		case checked.Text != "":
+		case checked.Text != "": // Text describes a failed check
 			return v.checkFailed(id, *checked, v.countUpgraded(participants))
 		case member.Leader:
 			dueLeader = &participants[i]
@@ -166,8 +166,8 @@ func (v *View) grantInFleet() Step {
 		return v.waitForAdmission(wait)
 	}
 
-	// The leader goes last, after a limited wait for the checks of all others. A leader that does not serve need not go
-	// last, because its outage may be blocking the other turns.
+	// The leader becomes due when it is the last member left. It also does if it is not serving, because its outage may
+	// be blocking the other turns.
 	if dueLeader != nil {
 		isLast := len(due) == 0 && unchecked == 0
 		mayBlockOthers := len(due) > 0 && !v.serves(*dueLeader)
@@ -181,7 +181,7 @@ func (v *View) grantInFleet() Step {
 		return v.grantFetched(due, done, len(participants))
 	case unchecked > 0:
 		return Step{Wait: time.Second}
-	case done == 0 && len(engaged) == 0:
+	case done == 0 && len(engaged) == 0: // no member is upgraded, has a turn or has failed, so all were skipped
 		return v.handleAllSkipped()
 	}
 	return v.finish(done)
@@ -269,6 +269,8 @@ func (v *View) skipSlowMember(turn tracking.Turn) Step {
 		return v.dropTurn(id, "member.revoked", "skipped: it is not ready")
 	}
 
+	// If the availability limits refuse the restart of this serving member, it makes way for a member that is out of
+	// service until its own turn. That turn may restore its service.
 	blockedByLimits := v.restartRefused(turn) && !v.alreadyOutOfService(id)
 	if blockedByLimits && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn) {
 		return v.dropTurn(id, "member.revoked", "turn revoked: a member that is not serving goes first")

@@ -24,13 +24,15 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 		return v.checkLimits(GateAdmission, member)
 	}
 
-	// A stalled member, which has stopped applying the log, is up even if the membership reports it as unhealthy. In a
-	// rollback, or if the member at this gate has stalled too, it does not block the turn here, and counts as down only
-	// for the quorum.
+	// A stalled member has stopped applying the log, but is up even if the membership reports it as unhealthy. In a
+	// rollback, or if the member at this gate has stalled too, other stalled members do not block the turn here. They
+	// count as down only for the quorum.
 	ignoresStalled := v.Run.Kind == tracking.KindRollback || v.stalled(member)
+
+	// Find the other unhealthy members, and remove those that do not block the turn.
 	unhealthy := slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
 		if v.Run.Turn(id) != nil {
-			return true // the limits count it as down
+			return true // a member in its turn may be down, and the availability limits account for that
 		}
 		return ignoresStalled && v.stalled(id)
 	})
@@ -38,6 +40,7 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 		return v.unhealthyAtAdmission(member, unhealthy, nameMembers(unhealthy))
 	}
 
+	// The member itself must be up too. A stalled member is up.
 	if !v.Healthy(member) && !v.stalled(member) {
 		return v.unhealthyAtAdmission(member, []string{member}, "it")
 	}
@@ -227,18 +230,21 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tr
 	healthyFor := v.Local.HealthyFor[id]
 	healthyLongEnough := healthyFor >= minHealthy
 
-	// Canary analysis may prolong the trial. In an ordinary turn, the wait reason names it only after MinHealthy.
+	// Canary analysis may prolong the trial. It is given as the wait reason if the member is a canary, if the analysis
+	// says what it awaits, or if MinHealthy has passed.
 	analyzing := !rejoin.AnalyzedUntil.IsZero()
-	namesAnalysis := turn.Canary || rejoin.Awaits != "" || healthyLongEnough
-	if analyzing && namesAnalysis {
+	worthReporting := turn.Canary || rejoin.Awaits != "" || healthyLongEnough
+	if analyzing && worthReporting {
 		return analysisWait(turn, rejoin)
 	}
 
-	// Both the coordinator (healthyFor) and the member must have seen the binary healthy for long enough. Soaking is
-	// set until the member has.
+	// The member reports Soaking until it has been healthy for MinHealthy by its own clock. It may be stuck if it still
+	// does so long after the coordinator's clock has reached that time.
 	if rejoin.Soaking && !v.Fleet && healthyFor >= minHealthy+reportOverdue {
 		return unconfirmedWait(id, "has not reported the end of its trial, and may be stuck")
 	}
+
+	// The trial continues until both the member and the coordinator have seen the binary healthy for long enough.
 	if rejoin.Soaking || !healthyLongEnough {
 		return &tracking.Waiting{
 			Gate:    GateHealth,

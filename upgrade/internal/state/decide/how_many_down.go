@@ -246,16 +246,16 @@ func (v *View) tooManyDown(gate, member string) *tracking.Waiting {
 }
 
 // WithinMaxDown returns a refusal if so many members are unreachable that a run with settings could grant no turn, or
-// if an automatic run would skip too many. by is the requester of the run.
+// if an automatic update would skip too many. by is the requester of the run.
 func (v *View) WithinMaxDown(settings tracking.Rollout, by string) error {
 	if v.unattended(by) {
-		return nil // no operator is present to relax the limit
+		return nil // an automatic rollback in a bake time has no operator who could relax the limit
 	}
 	if v.outageAfterMigration() {
 		return nil // no member serves anyway
 	}
 
-	if v.Fleet && by == ByPolicy {
+	if v.Fleet && by == ByPolicy { // an automatic update
 		if err := v.checkSkipLimit(settings); err != nil {
 			return err
 		}

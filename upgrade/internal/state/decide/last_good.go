@@ -30,9 +30,8 @@ func lastGoodArchive(r *tracking.Run) tracking.Archive {
 // ranLast returns the last version that ran on all members, or "" if none is known.
 func ranLast(r *tracking.Run) string { return Before(r.Ran, "") }
 
-// KeepLastGood handles an upgrade, run, that replaces a release with one of alarms. It records that release in
-// run.Unhealthy and the version before it in run.LastGood, so that members keep that binary. It reports whether run has
-// changed.
+// KeepLastGood makes members keep the last good binary if run is an upgrade that replaces a release under an alarm. It
+// records that release in run.Unhealthy, and the version before it in run.LastGood. It reports whether run has changed.
 func KeepLastGood(run *tracking.Run, alarms []api.Alarm) bool {
 	replaced := ranLast(run)
 	if run.Kind == tracking.KindRollback || !situation.AlarmOn(alarms, replaced) {
@@ -45,14 +44,16 @@ func KeepLastGood(run *tracking.Run, alarms []api.Alarm) bool {
 		return false
 	}
 
-	before := Before(run.Ran, replaced)
-	if before == "" || slices.Contains(run.Rejected, before) {
+	// The candidate for the last good version is the one that ran before the replaced release.
+	candidate := Before(run.Ran, replaced)
+	if candidate == "" || slices.Contains(run.Rejected, candidate) {
 		return false
 	}
 
-	// If the version before was unhealthy too, LastGood keeps naming the one before the first unhealthy release.
-	if before != run.Unhealthy {
-		run.LastGood = before
+	// The candidate is good unless an earlier upgrade has recorded it as unhealthy. In that case LastGood keeps naming
+	// the version before the first unhealthy release.
+	if candidate != run.Unhealthy {
+		run.LastGood = candidate
 	}
 	run.Unhealthy = replaced
 	return true
@@ -73,8 +74,9 @@ func (v *View) carryLastGood(next *tracking.Run) {
 		return
 	}
 
-	// There is none so far. If an operator has rolled back from a release that had no trouble, and the restored version
-	// has raised an alarm, the release that was left is the last good one.
+	// No last good version is recorded so far. One arises if the old run was an operator's rollback from a release
+	// (From) that had neither failed nor raised an alarm, and the restored version (Archive) now has an alarm. Troubled
+	// differs from the run's ID if the release had no such trouble.
 	leftGoodRelease := finished(old) && OperatorLeaves(old, old.From) && old.Troubled != old.ID
 	if leftGoodRelease && Alarmed(old, old.Archive.Version) {
 		next.LastGood = old.From

@@ -40,6 +40,9 @@ func (v *View) transferLeadership(turn tracking.Turn) Step {
 
 	// If this is the last voter with the old binary, the transfer also begins the successor's trial as the leader.
 	beginsTrial := v.AwaitsLeader(turn)
+
+	// Such a transfer is not requested if the trial is over or impossible, or if the coordinator has something else to
+	// record first.
 	if beginsTrial && !v.needsSuccessor(turn) {
 		return Step{} // Coordinate records what the turn waits for, ends that wait, or holds the run
 	}

@@ -45,7 +45,8 @@ func (v *View) beginLeaderTrial(run *tracking.Run, member string) {
 	run.Turn(member).LeaderTrial = v.Run.Takeover
 }
 
-// isLastVoter reports whether member is the only one of two or more voters that is not upgraded yet.
+// isLastVoter reports whether member is the last of two or more voters to be upgraded, and all the others support the
+// trial as the leader. Voters whose turn has failed are not counted.
 func (v *View) isLastVoter(member string) bool {
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
@@ -63,7 +64,7 @@ func (v *View) isLastVoter(member string) bool {
 			continue
 		}
 
-		// The new binary is tested as the leader on another voter, which must support that test.
+		// Each other voter must be upgraded, and support the trial as the leader (Watch), which runs on one of them.
 		if !v.Finished(id) || !v.Supports(id, features.Watch) {
 			return false
 		}
@@ -158,11 +159,14 @@ func (v *View) judgeLeader(turn tracking.Turn) (step Step, handled bool) {
 	if blocker := v.rollbackBlocker(); blocker != "" {
 		return v.skipLeaderTrial(turn, "a rollback is not possible on "+blocker), true
 	}
+
+	// The trials begin only once the last voter has prepared its new binary.
 	if turn.State != tracking.Prepared {
 		return Step{}, false
 	}
 
-	// The snapshot trial follows the leader's trial, if there is one.
+	// The snapshot trial comes second: it has begun already (Snapshot is set), or begins now if the run has no leader's
+	// trial.
 	if turn.Snapshot != "" {
 		return v.judgeSnapshot(turn), true
 	}
@@ -170,7 +174,8 @@ func (v *View) judgeLeader(turn tracking.Turn) (step Step, handled bool) {
 		return v.beginSnapshotTrial(v.Draft(), turn), true
 	}
 
-	// While the last voter itself leads, it has yet to transfer leadership.
+	// The local member is the coordinator, and thus the leader. If it is also the last voter, it has yet to transfer
+	// leadership, unless leadership keeps returning to it.
 	if turn.Member == v.Self {
 		if v.keepsReturning(turn) {
 			return v.judgeReturns(turn), true

@@ -28,13 +28,13 @@ type LeaderPlan struct {
 // Describe returns the sentences for an upgrade plan that state how the new version is tested before the last voter is
 // upgraded, and what is not tested.
 func (p LeaderPlan) Describe(v *View) []string {
-	whyNoWait := p.whyNoWait(v)
+	whyNoTrials := p.whyNoWait(v) // set if neither the leader's trial nor the snapshot trial takes place
 
 	// The trial as the leader.
 	var sentences []string
 	switch {
-	case whyNoWait != "":
-		sentences = append(sentences, noLeaderTrial(p.To, whyNoWait))
+	case whyNoTrials != "":
+		sentences = append(sentences, noLeaderTrial(p.To, whyNoTrials))
 	case slices.Contains(p.Skip, api.CheckLeaderTrial):
 		sentences = append(sentences, noLeaderTrial(p.To, "that trial is skipped"))
 	case v.leader() == "":
@@ -46,10 +46,11 @@ func (p LeaderPlan) Describe(v *View) []string {
 			p.length())
 	}
 
-	// The snapshot trial needs a third voter, beside the leader and the last one.
+	// The snapshot trial needs a third voter, beside the leader and the last one. It is also impossible if the new
+	// binary has a library version without that trial (EarlierSnapshot).
 	if p.Snapshots {
 		voters, _ := v.Voters()
-		possible := whyNoWait == "" && voters >= 3 && !p.EarlierSnapshot
+		possible := whyNoTrials == "" && voters >= 3 && !p.EarlierSnapshot
 		trial := "the snapshot code of " + p.To + " is not tried"
 		if possible && !slices.Contains(p.Skip, api.CheckSnapshotTrial) {
 			trial = "before the last voter is upgraded, one follower takes a snapshot with " + p.To

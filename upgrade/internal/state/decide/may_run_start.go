@@ -227,7 +227,8 @@ func (l Launch) ApplyTo(p *tracking.Plan) {
 // be reachable or excluded, and each must be able to restart without an outage, unless the operator allows one. With
 // two voters, neither can.
 func (v *View) Startable(launch Launch) error {
-	// A rollback may also exclude healthy members. CheckRollbackExclusions checks those.
+	// Forget lists the members that the operator wants to exclude. A rollback may exclude even healthy members, which
+	// CheckRollbackExclusions checks. They are dropped from the list here, because CheckExcludable would refuse them.
 	excluded := launch.Forget
 	retriesRollback := launch.Retry && v.Run.Kind == tracking.KindRollback
 	if launch.Rollback || retriesRollback {

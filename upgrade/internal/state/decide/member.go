@@ -17,6 +17,7 @@ func (v View) memberStep() Step {
 	hasTurn := turn != nil
 	working := v.Run.Status == tracking.Working
 
+	// Keep this member's report up to date, unless the run was removed, and remains only as a tombstone.
 	if v.Run.Removed.IsZero() && v.ownReportIsStale(hasTurn) {
 		return Step{Do: ActReport}
 	}
@@ -77,18 +78,20 @@ func (v *View) ownReportIsStale(hasTurn bool) bool {
 	return v.releaseUnreported(report)
 }
 
-// stepWithoutTurn returns the local member's step in a working run in which it has no active turn. Its only duty then
+// stepWithoutTurn returns the local member's step in a working run in which it has no active turn. Its main duty then
 // is to check its prerequisites, once.
 func (v *View) stepWithoutTurn() Step {
 	checked := v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil
 	if checked {
+		// The run may still say that it waits for this member's earlier trial. A fresh draft clears that reason.
 		if v.waitsForTrialOf(v.Self) {
-			return writeRun(v.Draft()) // the trial has ended, so clear the wait reason
+			return writeRun(v.Draft())
 		}
 		return Step{}
 	}
 
-	if v.Local.Trial != nil {
+	// The checks are still to come. In the following cases they have to wait.
+	if v.Local.Trial != nil { // this member is still on trial from an earlier run
 		return v.withholdCheck(*v.Local.Trial)
 	}
 	if v.Fleet && v.unready(v.Self) {
@@ -100,6 +103,7 @@ func (v *View) stepWithoutTurn() Step {
 		return Step{}
 	}
 	if v.defersFetch() {
+		// The leader has not yet admitted this member to fetch and check the release.
 		return Step{}
 	}
 	return Step{Do: ActCheck}
