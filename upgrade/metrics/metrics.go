@@ -219,15 +219,18 @@ func (m *collector) collectMember(out exporter, s *upgrade.Snapshot) {
 
 // collectAlarms exports the bake time and all alarms.
 func (m *collector) collectAlarms(out exporter, s *upgrade.Snapshot) {
+	// The gauges bake_end_timestamp_seconds and bake_alarm describe this member's bake time.
 	if bake := s.Bake; bake != nil {
 		out.setTime(m.bake, bake.Until, bake.Version)
 		out.set(m.alarm, oneIf(bake.Alarm != ""), bake.Version)
 	}
+
+	// The gauge alarm_info has one series for each raised alarm, whatever its source.
 	for _, alarm := range s.Alarms {
 		out.set(m.alarms, 1, alarm.Source, alarm.Version)
 	}
 
-	// A version that canary analysis has judged is exported as 0, unless it has an alarm.
+	// The gauge canary_alarm is 0 for a version that canary analysis has judged, and 1 if it has raised an alarm.
 	run := &s.Run
 	raisedByVersion := map[string]bool{}
 	if run.Analyzed().Evidence != nil {

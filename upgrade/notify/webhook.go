@@ -155,7 +155,8 @@ type body struct {
 // post sends b in one request, and returns an error unless the status is 2xx. It signs the request if w has a key, and
 // otherwise sends only the chat fields.
 func (w *webhook) post(ctx context.Context, id string, b body) error {
-	if w.key == nil { // Mattermost gives the key "type" another meaning
+	// A webhook without a signing key gets no event fields, because Mattermost gives the field "type" another meaning.
+	if w.key == nil {
 		b = body{chat: b.chat}
 	}
 	data, err := json.Marshal(b)

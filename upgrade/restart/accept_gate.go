@@ -53,6 +53,7 @@ func newGate(s *Sockets, a acceptor) *gate {
 
 // Accept waits until the listener is not paused, and returns the next connection, wrapped for tracking.
 func (g *gate) Accept() (net.Conn, error) {
+	// Just after a pause, the queued clients arrive all at once. Yield, so that the accepted ones are served meanwhile.
 	if g.inBurst() {
 		sched.Yield()
 	}
@@ -147,9 +148,10 @@ func (g *gate) pause(ctx context.Context) error {
 	err := g.acceptor.SetDeadline(longAgo()) // interrupts any Accept in progress
 	g.mu.Unlock()
 	if errors.Is(err, net.ErrClosed) {
-		return nil
+		return nil // a closed listener accepts nothing anyway
 	}
 
+	// Wait for the interrupted calls to return, unless SetDeadline has failed.
 	for err == nil {
 		g.mu.Lock()
 		accepting := g.accepting
@@ -165,6 +167,7 @@ func (g *gate) pause(ctx context.Context) error {
 		}
 	}
 
+	// Either SetDeadline has failed, or ctx has ended.
 	g.resume()
 	return err
 }

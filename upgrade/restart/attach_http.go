@@ -195,8 +195,9 @@ type handler struct {
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Register the request, so that a drain waits for it.
 	t, _ := r.Context().Value(trackerKey{}).(*tracker)
-	next := h.next // for a tracked connection, wrapped below in a classifier that watches the response
+	next := h.next
 	if t != nil {
+		// The classifier wraps the handler, and watches the response to tell streams from ordinary requests.
 		c := t.classify(next, w, r)
 		next = c.asHandler()
 		if c.cancel != nil {
@@ -211,6 +212,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		if t != nil {
 			t.closeHeaderSet.Store(true)
+
+			// The client counts as asked to disconnect only if its request had not announced that anyway (r.Close).
+			// The first time, wake the drain.
 			if !r.Close && !t.askedToClose.Load() {
 				t.askedToClose.Store(true)
 				h.s.notify()

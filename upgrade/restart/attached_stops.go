@@ -90,6 +90,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 			s.closeAll((*tracker).opaque)
 		}
 
+		// Warn if connections had to be closed, unless CloseAfter asks for that or this is a hand-over (linger is set).
 		closed := s.long.closed.Load() - closedBefore
 		if closed > 0 && s.c.CloseAfter == 0 && s.stops.linger == nil {
 			s.c.Logger.Warn("restart: connections were still open after their server stopped, "+
@@ -116,6 +117,8 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 		err = stop(ctx)
 	}()
 
+	// Wait until stop has returned and the orphaned connections have closed. If the grace period ends first, close the
+	// orphaned and the hijacked connections.
 	if !s.awaitClients(ctx, begun, returned, orphaned) {
 		s.closeAll(func(t *tracker) bool { return orphaned(t) || hijacked(t) })
 	}

@@ -68,14 +68,14 @@ func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// s.received lists every socket from the previous binary. Those that the application has requested are also in
-	// s.held, and the others in s.inherited, unless they are closed already or lent to the watchdog.
+	// Look for a blocker among all sockets of the previous binary, even those closed since or lent to the watchdog.
 	blocks := func(h *inheritedFile) bool { return h.blocks(network, want) }
 	blocker := slices.IndexFunc(s.received, blocks)
 	if blocker < 0 {
 		return false, nil
 	}
 
+	// Close nothing if the application has requested a blocking socket (s.held), and still has it open.
 	blocksAndInUse := func(h *heldFile) bool { return h.from != nil && blocks(h.from) && descriptor(h.conn) >= 0 }
 	if slices.ContainsFunc(s.held, blocksAndInUse) {
 		return false, nil
@@ -85,6 +85,7 @@ func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool
 			"so no hand-over can change that address: restart the server first", s.received[blocker].addr)
 	}
 
+	// Close the blocking sockets that the application has not requested.
 	s.inherited = slices.DeleteFunc(s.inherited, func(h *inheritedFile) bool {
 		if blocks(h) {
 			h.close()

@@ -75,8 +75,8 @@ func (s *Sockets) Drain(ctx context.Context) (undo func(), err error) {
 }
 
 // runDrain implements Drain: it stops accepting, waits for the requests in flight, and returns a function that resumes
-// serving. A rollback proceeds even after a timeout, and records how many requests are unfinished. stopFollows is true
-// if the application's stop functions (see AttachStop) will close non-HTTP connections afterwards.
+// serving. stopFollows is true if the application's stop functions (see AttachStop) will close non-HTTP connections
+// afterwards.
 func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), err error) {
 	d, gates, err := s.beginDrain(stopFollows)
 	if err != nil {
@@ -90,9 +90,11 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 	}
 
 	s.closeFrozen() // the drain may have ended with requests in flight
+
+	// A rollback proceeds even after a timeout, so record how much work is unfinished: requests in flight, partly
+	// transferred ones (Half), busy connections whose requests are invisible (Unattached), and connections already cut.
 	if cutoff.InRollback(ctx) {
 		left := s.busyError()
-		// Half counts partly transferred requests and responses; Unattached, busy connections with invisible requests.
 		cutoff.Unfinished(ctx).Store(int64(len(left.Requests)+left.Half+left.Unattached) + s.long.cut.Load())
 	}
 	d.waited = time.Since(d.begun)
@@ -132,10 +134,12 @@ func (s *Sockets) beginDrain(stopFollows bool) (*drain, []*gate, error) {
 // drainSteps performs the three steps of Drain: it asks clients to disconnect, pauses the listeners in gates, and waits
 // for the requests in flight. The caller undoes the drain after an error.
 func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error {
-	s.retired.Store(0)
+	s.retired.Store(0) // counts the connections that close when asked to
 	existing := s.connections()
-	s.hasWaiter.Store(true)
+	s.hasWaiter.Store(true) // from now on, a change of any connection wakes s.await
 	defer s.hasWaiter.Store(false)
+
+	// Begin the lame-duck period, in which every response asks its HTTP/1 client to disconnect.
 	s.lameDuck.Store(true)
 	s.mu.Lock()
 	close(s.lameDuckBegun)
@@ -153,7 +157,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		// Poll, because the result depends on request ages.
 		return s.countKeepAlive(existing) == 0, s.now() + int64(ageScanInterval)
 	})
-	if err != nil && !errors.Is(err, errBound) {
+	if err != nil && !errors.Is(err, errBound) { // errBound only means that the time is up
 		return err
 	}
 	if err := lameduck.AwaitEnd(ctx); err != nil {
@@ -182,8 +186,8 @@ func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) 
 	for !d.overdue {
 		interval := min(transferScanInterval, time.Until(bound))
 		err := s.await(ctx, time.Now().Add(interval), scan)
-		if !errors.Is(err, errBound) {
-			return err
+		if !errors.Is(err, errBound) { // errBound only means that the interval has passed
+			return err // nil if the drain is complete
 		}
 
 		d.overdue = time.Until(bound) <= 0
@@ -193,12 +197,13 @@ func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) 
 		}
 	}
 
-	// The time is up. If no request is left, give the connections that just became idle time to freeze.
+	// The time is up. If no request is left, wait until the drain can stop reading from the connections that have just
+	// become idle.
 	busy, _, _, _ := s.settle(d.overdue)
 	if busy == 0 {
 		err := s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), scan)
 		if !errors.Is(err, errBound) {
-			return err
+			return err // nil if the drain is complete
 		}
 	}
 
@@ -234,14 +239,14 @@ func (s *Sockets) drainConnections(d *drain) (done bool, next int64) {
 // errBound is returned by await if its deadline passes.
 var errBound = errors.New("bound")
 
-// await waits until done reports that it has finished. It calls done whenever a connection changes, and at the time of
-// the next scan, which is done's second result (a value of s.now, or 0 for none). It returns errBound if bound passes
-// first, and another error if ctx ends.
-func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool, int64)) error {
-	var rest time.Duration // the sleep that is owed for earlier scans
+// await calls scan until it reports that the wait is finished: whenever a connection changes, and at the time that
+// scan's second result names (a value of s.now, or 0 for none). await returns errBound if bound passes first, and
+// another error if ctx ends.
+func (s *Sockets) await(ctx context.Context, bound time.Time, scan func() (bool, int64)) error {
+	var sleepOwed time.Duration
 	for {
 		begun := time.Now()
-		finished, nextScan := done()
+		finished, nextScan := scan()
 		if finished {
 			return nil
 		}
@@ -257,14 +262,16 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 
 		select {
 		case <-s.changed:
-			// Connections may change constantly. Rest in proportion to the scan, so that scanning leaves the CPU to
-			// the requests. Short rests are saved up, because a timer for less than a millisecond may take a whole one.
-			rest = max(0, rest+scanRestFactor*scanTime-time.Since(begun))
-			if rest >= time.Millisecond {
-				if err := sleepContext(ctx, rest); err != nil {
+			// Connections may change constantly. To leave the CPU to the requests, each scan owes a sleep in proportion
+			// to its duration, less the time that has passed since it began.
+			sleepOwed = max(0, sleepOwed+scanRestFactor*scanTime-time.Since(begun))
+
+			// Short sleeps are saved up, because a timer for less than a millisecond may take a whole one.
+			if sleepOwed >= time.Millisecond {
+				if err := sleepContext(ctx, sleepOwed); err != nil {
 					return err
 				}
-				rest = 0
+				sleepOwed = 0
 			}
 		case <-time.After(max(timeout, minScanInterval)):
 		case <-ctx.Done():

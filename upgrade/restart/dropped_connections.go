@@ -20,9 +20,10 @@ const minClientTimeout = time.Second
 // A connection does not count as dropped if its client disconnects without sending, is silent until a timeout, or gets
 // an error response from net/http.
 func (t *tracker) dropped(c net.Conn) traffic.Protocol {
+	// A connection has got as far as a request if it is no longer new, and is not still negotiating TLS (tlsProto).
 	stillNew := http.ConnState(t.state.Load()) == http.StateNew
-	if !stillNew && t.proto.Load() != tlsProto { // tlsProto means that no HTTP version has been negotiated yet
-		return 0 // the connection has got as far as a request
+	if !stillNew && t.proto.Load() != tlsProto {
+		return 0
 	}
 
 	spoken := t.spokenProtocols()
@@ -32,8 +33,9 @@ func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 		if state.HandshakeComplete {
 			return 0
 		}
-		// The handshake has failed, if the client has sent anything. On a listener of the application, reads are not
-		// tracked (dirty), and the only evidence is a negotiated version.
+
+		// The incomplete handshake counts as dropped if the client has sent anything (dirty). A listener of the
+		// application does not track reads, so there a negotiated version is the only evidence.
 		if t.dirty.Load() || state.Version != 0 {
 			return spoken
 		}

@@ -133,8 +133,11 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 // flushed yet, it also passes h to askToReconnect.
 func (c *classifier) classifyResponse(h http.Header, flushed bool) responseKind {
 	contentType := mediaType(h)
+
+	// c.asked means that the client has asked for server-sent events. If a flushed response has no type, assume that
+	// the client gets them.
 	if contentType == "" && c.asked && flushed {
-		contentType = eventStreamType // the client has asked for server-sent events, so assume that it gets them
+		contentType = eventStreamType
 	}
 	if isDownload(h) {
 		return ordinary // even if it is flushed
@@ -152,6 +155,7 @@ func (c *classifier) classifyResponse(h http.Header, flushed bool) responseKind 
 		return ordinary
 	}
 
+	// Any other response is a stream only once it is flushed, and only if the client or its type suggests that.
 	if flushed && (c.asked || isStreamingType(contentType)) {
 		return stream
 	}

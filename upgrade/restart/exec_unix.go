@@ -166,7 +166,7 @@ func (e stopSignals) reraise() {
 // execve executes the binary at path in directory dir, and passes it the sockets. It returns only on failure, after
 // restoring signal handlers and descriptor flags.
 func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSignals) error {
-	stats := s.restartCost()
+	stats := s.restartCost() // for the new binary to report
 
 	// Block forks until the exec, so that no child inherits the descriptors. A child that held a listener would keep
 	// clients waiting in its queue after the server has exited.
@@ -181,6 +181,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSign
 		return err
 	}
 
+	// Keep the sockets open across the exec, and list them in state, which the new binary reads from its environment.
 	state := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: s.started, predecessor: stats}
 	var kept keptDescriptors
 	defer kept.restore() // reached only if exec failed
@@ -193,7 +194,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSign
 	}
 
 	env := append(environ(), state.variable())
-	if len(managerNames) > 0 { // describe the service manager's sockets as it does itself
+	if len(managerNames) > 0 { // announce the service manager's sockets in the same variables as the manager does
 		env = append(env,
 			listenPID+"="+strconv.Itoa(os.Getpid()),
 			listenFDs+"="+strconv.Itoa(len(managerNames)),

@@ -142,17 +142,17 @@ func (h *handOver) attempt(ctx context.Context, path string) error {
 		return err
 	}
 
-	// Set up the contexts that make this process stop early (stopEarly), and shorten its grace period (urgent).
-	stopEarly := context.Background()
+	// The Begin hook returns a context that ends when this process must stop early.
+	stopFromHook := context.Background()
 	if h.hooks.Begin != nil {
 		// standbyWork counts the work that this process still has while it stands by to replace a failed successor.
-		stopEarly, err = h.hooks.Begin(h.standbyWork)
+		stopFromHook, err = h.hooks.Begin(h.standbyWork)
 		if err != nil {
 			return err
 		}
 	}
-	h.stopEarly, h.requestStop = context.WithCancelCause(stopEarly)
-	h.urgent, h.hurry = context.WithCancel(context.Background())
+	h.stopEarly, h.requestStop = context.WithCancelCause(stopFromHook)
+	h.urgent, h.hurry = context.WithCancel(context.Background()) // hurry shortens the grace period
 
 	h.unshare = h.s.shareFiles()
 	stats.KeepsServing = h.offersToServe()
@@ -186,7 +186,8 @@ func (h *handOver) attempt(ctx context.Context, path string) error {
 func (h *handOver) prepare(ctx context.Context) (stats predecessor, err error) {
 	s := h.s
 
-	// With nothing to release, both processes can run at once, and this one keeps serving for now.
+	// With nothing to release, both processes can run at once, and this one keeps serving for now. beginDrain only
+	// registers the drain that follows once the successor is ready.
 	if h.c.Release == nil {
 		h.drain, h.gates, err = s.beginDrain(s.stops.attached())
 		if err != nil {
@@ -269,11 +270,8 @@ type phase struct {
 	last    bool   // the message is "confirmed"
 }
 
-// await waits for the successor's message that ends the phase p. It fails if the successor exits or closes the link, if
-// the limit of p passes, or if ctx ends.
-//
-// Once the successor has sent "confirmed", every phase succeeds even if it has exited since, because others may have
-// acted on the confirmation.
+// await waits for the successor's message that ends the phase p. It fails if the limit of p passes or ctx ends. It also
+// fails if the successor exits or closes the link, unless the successor was confirmed before that.
 func (h *handOver) await(ctx context.Context, p phase) error {
 	timer := time.NewTimer(p.limit)
 	defer timer.Stop()
@@ -292,7 +290,7 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 		if p.last || !isClosed(child.exited) { // the message is the confirmation, or the successor still runs
 			return nil
 		}
-		closedWithin(child.linkClosed, exitTimeout) // the confirmation may still be unread
+		closedWithin(child.linkClosed, exitTimeout) // the successor has exited, but its confirmation may be unread
 	case <-child.exited:
 		closedWithin(child.linkClosed, exitTimeout) // its messages may still be unread
 	case <-child.linkClosed:
@@ -306,6 +304,8 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 			p.before, child.process.Pid, context.Cause(ctx))
 	}
 
+	// The successor has exited or closed the link. The phase still succeeds if it had sent "confirmed", because others
+	// may have acted on the confirmation.
 	return h.judgeLostSuccessor(p)
 }
 

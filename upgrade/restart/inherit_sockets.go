@@ -145,14 +145,15 @@ func (s *Sockets) inheritFromPredecessor() {
 	s.last.known = true
 
 	for _, described := range state.Sockets {
-		// A descriptor that was not inherited was closed just before the exec, and its number may have been reused, so
-		// it is taken only if it is a socket. Check that before adopt, which sets the flag that isInheritedFD reads.
-		inherited := isInheritedFD(described.FD)
+		inherited := isInheritedFD(described.FD) // must precede adopt, which sets the flag that this reads
 		file := adopt(described.FD)
 		if file == nil {
 			continue
 		}
 		file.inspect()
+
+		// A descriptor that was not inherited was closed just before the exec, and its number may have been reused. It
+		// is taken only if it is a socket, which inspect shows by setting network.
 		if inherited || file.network != "" {
 			file.handoffFile = described
 			s.inherited = append(s.inherited, file)

@@ -33,9 +33,9 @@ func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []
 	return give(state.variable(), fds)
 }
 
-// duplicateForLending duplicates up to maxLent sockets, and lists them in s.lent and, numbered from first on, in state.
-// The caller must close fds, even after an error.
-func (s *Sockets) duplicateForLending(state *inheritedState, first int) (fds []int, err error) {
+// duplicateForLending duplicates up to maxLent sockets for the watchdog, and lists them in s.lent and in state. In
+// state, their descriptors are numbered from firstNumber on. The caller must close fds, even after an error.
+func (s *Sockets) duplicateForLending(state *inheritedState, firstNumber int) (fds []int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -51,9 +51,9 @@ func (s *Sockets) duplicateForLending(state *inheritedState, first int) (fds []i
 
 		// Only listeners and packet connections are lent: a lock that the watchdog held would keep the next binary
 		// from starting.
-		bound := inheritedFile{handoffFile: handoffFile{FD: fd}}
-		bound.inspect()
-		lendable := bound.Kind == kindListener || held.Kind == kindPacket
+		inspected := inheritedFile{handoffFile: handoffFile{FD: fd}}
+		inspected.inspect() // asks the kernel for the kind and the bound address
+		lendable := inspected.Kind == kindListener || held.Kind == kindPacket
 		if !lendable || len(fds) == maxLent {
 			unix.Close(fd)
 			continue
@@ -61,9 +61,9 @@ func (s *Sockets) duplicateForLending(state *inheritedState, first int) (fds []i
 
 		// Even a socket from the service manager is listed under the key that the application requested, since
 		// LISTEN_FDS would require a fixed descriptor number.
-		state.Sockets = append(state.Sockets, held.handoff(first+len(fds)))
+		state.Sockets = append(state.Sockets, held.handoff(firstNumber+len(fds)))
 		fds = append(fds, fd)
-		s.lent = append(s.lent, lentSocket{held.Network, bound.network, bound.addr})
+		s.lent = append(s.lent, lentSocket{held.Network, inspected.network, inspected.addr})
 	}
 	return fds, nil
 }

@@ -98,12 +98,13 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 
 	gate := newGate(s, pausable)
 	gate.awaitingReady = whenReady
-	if held.from != nil { // an inherited listener was not made by ListenConfig
+	if held.from != nil { // the listener is inherited, so it lacks the keep-alive settings of ListenConfig
 		gate.tune = s.tuneConn
 	}
 	if unixListener, ok := listener.(*net.UnixListener); ok {
+		// Package net would remove the socket's file on Close, even if the path belonged to another socket by then. So
+		// the gate takes charge of the file. Package net must not remove the service manager's file (managed) either.
 		if held.file != nil || held.managed() {
-			// Package net would remove the path even if it belonged to another socket by then.
 			unixListener.SetUnlinkOnClose(false)
 			gate.file = held.file
 		}
@@ -231,34 +232,37 @@ func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 	}
 }
 
-// inheritOrOpen returns the inherited descriptor that matches h.key, converted by convert. If there is none, it calls
-// open. It records the origin in h.
-func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile,
+// inheritOrOpen returns the inherited descriptor that matches held.key, converted by convert. If there is no usable
+// one, it calls open. It records the socket's origin in held.
+func inheritOrOpen[T any](ctx context.Context, s *Sockets, held *heldFile,
 	convert func(*os.File) (T, error), open func() (T, error)) (socket T, err error) {
-	h.from, err = s.claim(ctx, h.key)
+	held.from, err = s.claim(ctx, held.key)
 	if err != nil {
-		return socket, fmt.Errorf("%v: %w", h.key, err)
+		return socket, fmt.Errorf("%v: %w", held.key, err)
 	}
 
-	if h.from != nil {
-		file, err := h.from.open()
+	if held.from != nil { // an inherited descriptor matches
+		file, err := held.from.open()
 		if err != nil {
-			return socket, fmt.Errorf("%v: %w", h.key, err)
+			return socket, fmt.Errorf("%v: %w", held.key, err)
 		}
 		socket, err = convert(file)
 		file.Close()
 		if err == nil {
-			h.file = socketFileOf(h.key)
+			held.file = socketFileOf(held.key)
 			return socket, nil
 		}
-		if h.managed() { // the service manager's socket cannot be replaced
-			return socket, fmt.Errorf("%v: %w", h.key, err)
+
+		// The conversion has failed, so the descriptor does not match its description.
+		if held.managed() { // the service manager's socket cannot be replaced
+			return socket, fmt.Errorf("%v: %w", held.key, err)
 		}
-		h.from = nil // the descriptor does not match its description, so open a new one
+		held.from = nil // open a new socket instead
 	}
 
-	socket, h.displaced, err = bind(ctx, s, open)
-	h.file = socketFileOf(h.key)
+	// displaced records whether an inherited socket had to be closed to free the address.
+	socket, held.displaced, err = bind(ctx, s, open)
+	held.file = socketFileOf(held.key)
 	return socket, err
 }
 

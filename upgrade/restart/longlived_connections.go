@@ -81,11 +81,11 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 	if t.raw == nil || v != serving {
 		return 0, false
 	}
-	notifiedAt := s.long.notifiedAt.Load()
+	notifiedAt := s.long.notifiedAt.Load() // when the drain closed the Draining channel
 	quietPeriod := int64(s.c.Quiet)
 
-	// Event streams are closed even without CloseAfter if their handlers have ignored their contexts. The last other
-	// response on the connection may still be on its way.
+	// Even without CloseAfter, a drain closes event streams whose handlers have ignored their contexts. It first waits
+	// for a quiet period after the last other response (answeredAt), which may still be on its way.
 	if s.c.CloseAfter == 0 && t.onlyEventStreams() {
 		return max(notifiedAt, t.answeredAt.Load()) + quietPeriod, true
 	}
@@ -93,10 +93,11 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 		return 0, false
 	}
 
-	// An ordinary request on the connection still gets DrainBound to finish.
 	end = notifiedAt + int64(s.c.CloseAfter)
+
+	// An ordinary request on the connection extends that: it gets DrainBound from its start.
 	if newest := t.newestOrdinary(); !newest.IsZero() {
-		latestStart := notifiedAt + quietPeriod // a drain waits no longer
+		latestStart := notifiedAt + quietPeriod // a request that starts later gets no further extension
 		began := min(int64(newest.Sub(s.epoch)), latestStart)
 		end = max(end, began+int64(s.c.DrainBound))
 	}

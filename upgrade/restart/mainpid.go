@@ -73,8 +73,10 @@ func reannounceMainPID(oldPID int) {
 // announceThroughHelper sends systemd a MAINPID= message for this process. systemd ignores one that names the current
 // main process. So this process names a helper shell as the main process, and the helper then names this process again.
 func announceThroughHelper(ctx context.Context) {
-	// The helper prints a line if systemd-notify exists, and waits for a line before it uses it. As root,
-	// systemd-notify sends on behalf of its parent, the shell. Otherwise it sends with its own PID.
+	// In the script, $0 is the PID of this process. The helper prints a line if systemd-notify exists, and then waits
+	// for a line on its input. It calls systemd-notify twice, so that one message comes from the helper's own PID. As
+	// root, systemd-notify sends on behalf of its parent, which is the helper in the first call. Otherwise it sends
+	// with its own PID, which is the helper's after exec.
 	const script = `command -v systemd-notify && read _ && systemd-notify "MAINPID=$0"; ` +
 		`exec systemd-notify "MAINPID=$0"`
 	helper := exec.CommandContext(ctx, "/bin/sh", "-c", script, strconv.Itoa(os.Getpid()))

@@ -47,16 +47,16 @@ func (h *inheritedFile) isOnNetwork(network string) bool {
 	return strings.TrimRight(network, "46") == h.network
 }
 
-// isAtHostPort reports whether the inherited TCP or UDP socket h is bound to the address that k requests. Where the
-// addresses cannot be compared, it compares the spelling of the keys.
-func (h *inheritedFile) isAtHostPort(ctx context.Context, k key) bool {
+// isAtHostPort reports whether the inherited TCP or UDP socket h is bound to the address that want requests. Where the
+// addresses cannot be compared, it reports whether h was once requested with the same spelling.
+func (h *inheritedFile) isAtHostPort(ctx context.Context, want key) bool {
 	have, err := netip.ParseAddrPort(h.addr)
 	if err != nil {
-		return h.sameSpelling(k)
+		return h.sameSpelling(want)
 	}
-	host, service, err := net.SplitHostPort(k.Addr)
+	host, service, err := net.SplitHostPort(want.Addr)
 	if err != nil || strings.Contains(host, "%") { // h.addr has no IPv6 zone to compare
-		return h.sameSpelling(k)
+		return h.sameSpelling(want)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
@@ -65,7 +65,7 @@ func (h *inheritedFile) isAtHostPort(ctx context.Context, k key) bool {
 	// Compare the ports.
 	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
 	if err != nil || port == 0 {
-		return h.sameSpelling(k)
+		return h.sameSpelling(want)
 	}
 	if port != int(have.Port()) {
 		return false
@@ -74,21 +74,23 @@ func (h *inheritedFile) isAtHostPort(ctx context.Context, k key) bool {
 	// Compare the hosts. An empty one is the wildcard.
 	candidates := []net.IP{net.IPv6unspecified}
 	if host != "" {
-		ipVersion := k.Network[len(h.network):] // "4", "6" or ""
+		// The requested network, such as "tcp4", is the socket's plain "tcp" or "udp" plus an optional IP version.
+		ipVersion := want.Network[len(h.network):] // "4", "6" or ""
 		candidates, err = net.DefaultResolver.LookupIP(ctx, "ip"+ipVersion, host)
 		if err != nil {
-			return h.sameSpelling(k)
+			return h.sameSpelling(want)
 		}
 	}
 	isBoundTo := func(ip net.IP) bool {
-		if ip.IsUnspecified() { // for a wildcard, the network determines the address families
-			return have.Addr().IsUnspecified() && h.Network == k.Network
+		if ip.IsUnspecified() {
+			// A wildcard's address families depend on the network, so h must have been requested with the same one.
+			return have.Addr().IsUnspecified() && h.Network == want.Network
 		}
 		return ip.Equal(have.Addr().AsSlice())
 	}
 
 	// An unchanged request may keep any address of its host. A changed one needs the one that package net would bind.
-	if h.sameSpelling(k) {
+	if h.sameSpelling(want) {
 		return slices.ContainsFunc(candidates, isBoundTo)
 	}
 	return isBoundTo(preferredIP(candidates))
@@ -104,29 +106,29 @@ func preferredIP(ips []net.IP) net.IP {
 	return ips[0]
 }
 
-// isAtPath reports whether clients that connect to the path of k reach the unix socket h.
-func (h *inheritedFile) isAtPath(k key) bool {
-	if isAbstract(k.Addr) {
-		return h.sameSpelling(k) || k.Addr == h.addr
+// isAtPath reports whether clients that connect to the path in want reach the inherited Unix socket h.
+func (h *inheritedFile) isAtPath(want key) bool {
+	if isAbstract(want.Addr) { // an abstract socket has no file, so only the names can be compared
+		return h.sameSpelling(want) || want.Addr == h.addr
 	}
 
-	info, err := os.Stat(k.Addr)
+	wantedFile, err := os.Stat(want.Addr)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false
 	case err != nil: // the server may have dropped the necessary privileges
-		return h.sameSpelling(k)
-	case h.File != (fileID{}):
-		return h.File == idOf(info)
+		return h.sameSpelling(want)
+	case h.File != (fileID{}): // the previous binary has passed the identity of the socket's file
+		return h.File == idOf(wantedFile)
 	}
 
-	// Older library versions do not pass the file's identity.
-	bound, err := os.Stat(h.addr)
-	sameFile := err == nil && os.SameFile(info, bound)
-	if info.Mode()&fs.ModeSocket == 0 {
+	// Older library versions do not pass the file's identity, so look up the path to which h is bound.
+	boundFile, err := os.Stat(h.addr)
+	sameFile := err == nil && os.SameFile(wantedFile, boundFile)
+	if wantedFile.Mode()&fs.ModeSocket == 0 {
 		return false
 	}
-	return h.sameSpelling(k) || sameFile
+	return h.sameSpelling(want) || sameFile
 }
 
 // isAbstract reports whether the address of a unix socket names no file.

@@ -37,19 +37,19 @@ func (s *Sockets) raiseOOMScore(pid int) *os.File {
 }
 
 // restoreOOMScore undoes raiseOOMScore: it sets the oom_score_adj of process pid to score, and does the same for the
-// descendants that have inherited the raised value. raised is the result of raiseOOMScore, or nil.
-func (s *Sockets) restoreOOMScore(pid int, raised *os.File, score string) {
+// descendants that have inherited the raised value. scoreFile is the open file that raiseOOMScore returned, or nil.
+func (s *Sockets) restoreOOMScore(pid int, scoreFile *os.File, score string) {
 	if score == "" || score == maxOOMScore {
-		return
+		return // the original score is unknown, or was the maximum already
 	}
 
 	// Write through the file that is still open if possible, and otherwise by path. Either way, write only if the score
 	// still has the raised value: the process may have changed it.
 	var err error
 	current := make([]byte, len(maxOOMScore))
-	_, _ = raised.ReadAt(current, 0) // fails harmlessly if raised is nil
+	_, _ = scoreFile.ReadAt(current, 0) // fails harmlessly if scoreFile is nil
 	if string(current) == maxOOMScore {
-		_, err = raised.WriteString(score)
+		_, err = scoreFile.WriteString(score)
 	} else if oomScore(pid) == maxOOMScore {
 		err = os.WriteFile(oomScorePath(pid), []byte(score), 0)
 	}

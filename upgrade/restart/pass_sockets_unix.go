@@ -16,20 +16,21 @@ import (
 const maxAliases = 3
 
 // passFiles lists in state the descriptors that the new binary, next, will inherit. It returns the names of the service
-// manager's sockets, which come first. give passes one descriptor on, and returns its number in the new binary. s.mu
-// must be held.
+// manager's sockets, which come first. passFD makes one descriptor inheritable, and returns its number in the new
+// binary. s.mu must be held.
 func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
-	give func(fd int) (nextFD int, err error)) (names []string, err error) {
+	passFD func(fd int) (nextFD int, err error)) (names []string, err error) {
 	for _, h := range s.activated {
 		names = append(names, h.name)
-		if _, err := give(h.FD); err != nil {
+		if _, err := passFD(h.FD); err != nil {
 			return nil, fmt.Errorf("%s: %w", h.name, err)
 		}
 	}
 
+	// The other files are listed in state, under their new numbers.
 	var firstErr error
-	pass := func(file handoffFile) {
-		nextFD, err := give(file.FD)
+	passAndList := func(file handoffFile) {
+		nextFD, err := passFD(file.FD)
 		if err != nil && firstErr == nil {
 			firstErr = fmt.Errorf("%v: %w", file.key, err)
 		}
@@ -37,11 +38,11 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 		state.Sockets = append(state.Sockets, file)
 	}
 
-	s.passHeldFiles(next, pass)
+	s.passHeldFiles(next, passAndList)
 
 	// Before Ready, there may also be inherited descriptors that the application has not requested yet.
 	for _, h := range s.inherited {
-		pass(h.handoffFile)
+		passAndList(h.handoffFile)
 	}
 	state.Counts.Passed = len(names) + len(state.Sockets)
 	return names, firstErr

@@ -200,19 +200,18 @@ func (s *Sockets) connections() []*tracker {
 }
 
 // settle makes one pass of a drain over all connections: it stops reading from idle ones, and closes those whose grace
-// period is over. It returns how many have a request in flight, how many others need more time, and how many the
-// application manages itself. next is the time for the next pass, or 0. overdue means that the drain's time is up; h2c
-// (cleartext HTTP/2) connections are then ignored, since they must not fail it.
-func (s *Sockets) settle(overdue bool) (busy, unsettled, appManaged int, next int64) {
+// period is over. It counts the connections that have a request in flight (busy), that need more time for another
+// reason (unsettled), and that the application manages itself. nextPass is the time for the next pass, or 0.
+func (s *Sockets) settle(overdue bool) (busy, unsettled, appManaged int, nextPass int64) {
 	now := s.now()
 	for _, t := range s.connections() {
 		if overdue && t.h2c.Load() {
-			continue
+			continue // the drain's time is up, and cleartext HTTP/2 (h2c) connections must not fail it
 		}
 		t.endStreams()
 
 		// leftToStop: the application's stop functions will close hijacked and non-HTTP connections after the drain.
-		verdict, seq, at := s.assess(t, now, s.long.leftToStop.Load())
+		verdict, activitySeq, recheckAt := s.assess(t, now, s.long.leftToStop.Load())
 		switch verdict {
 		case frozen, exempt:
 			// There is nothing to wait for.
@@ -221,18 +220,18 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, appManaged int, next in
 		case appOwned:
 			appManaged++
 		case quiet:
-			t.freeze(seq)
+			t.freeze(activitySeq) // stop reading, unless the connection has been active since the verdict
 			unsettled++
 		case recent, inGrace:
 			unsettled++
-			if next == 0 || at < next {
-				next = at
+			if nextPass == 0 || recheckAt < nextPass {
+				nextPass = recheckAt
 			}
 		default:
 			busy++
 		}
 	}
-	return busy, unsettled, appManaged, next
+	return busy, unsettled, appManaged, nextPass
 }
 
 // countKeepAlive counts the connections in list that have not yet been sent Connection: close, except those for which
@@ -329,7 +328,6 @@ func (s *Sockets) busyError() *BusyError {
 
 	now := s.now()
 	for _, t := range s.connections() {
-		// With leftToStop, the application's stop functions will close the opaque connections after the drain.
 		verdict, _, _ := s.assess(t, now, s.long.leftToStop.Load())
 		switch {
 		case t.opaque():
@@ -341,7 +339,7 @@ func (s *Sockets) busyError() *BusyError {
 			withRequests = append(withRequests, t)
 		case verdict == partial:
 			busy.Half++ // part-way through a request or a response
-		case verdict.blocks() && !t.h2c.Load():
+		case verdict.blocks() && !t.h2c.Load(): // a cleartext HTTP/2 (h2c) connection never fails a drain
 			busy.Restless++ // no request in flight, but not yet silent for Config.Quiet
 		}
 	}

@@ -74,44 +74,45 @@ func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra ti
 	return ctx, func() { cancel(nil); release() }
 }
 
-// finishWork waits for the old process's connections to close, and runs its stop functions. The contexts clients and
-// stops limit those two waits. It stores the counts and a description of unfinished work in h.retirement.
-func (h *handOver) finishWork(clients, stops context.Context) {
+// finishWork waits for the old process's connections to close until clientsCtx ends, and runs its stop functions under
+// stopsCtx. It stores the counts and a description of unfinished work in h.retirement.
+func (h *handOver) finishWork(clientsCtx, stopsCtx context.Context) {
 	s := h.s
 	retirement := h.retirement
-	if !h.released { // otherwise a drain has dealt with the clients
-		h.dismissClients(clients, stops)
+	if !h.released { // if resources were released, a drain has dealt with the clients before that
+		h.dismissClients(clientsCtx, stopsCtx)
 	}
 
 	retirement.inStop.Store(true)
 	var stopErr error
 	if s.stops.attached() {
-		stopErr = s.runStops(stops)
+		stopErr = s.runStops(stopsCtx)
 	}
 
 	// Count the connections before the Stop hook runs.
 	retirement.report.Waited = time.Since(h.begun)
-	idle, cut, owned := s.countConns()
-	retirement.report.Retired = int(s.retired.Load()) + idle
-	retirement.report.Cut = cut
-	retirement.report.Hijacked = owned
+	idleConns, cutConns, hijackedConns := s.countConns()
+	retirement.report.Retired = int(s.retired.Load()) + idleConns
+	retirement.report.Cut = cutConns
+	retirement.report.Hijacked = hijackedConns
 
 	if h.c.Stop != nil {
-		stopCtx, cancel := h.retirementContext(stops, time.Now().Add(h.stopTimeout()), 0)
-		stopErr = errors.Join(stopErr, s.runStop(stopCtx, h.c.Stop))
+		hookCtx, cancel := h.retirementContext(stopsCtx, time.Now().Add(h.stopTimeout()), 0)
+		stopErr = errors.Join(stopErr, s.runStop(hookCtx, h.c.Stop))
 		cancel()
 	}
 
-	// If a drain came before the successor's start, the successor has reported the closed connections already, and the
-	// time that counts is the drain's.
+	// Describe the unfinished work in retirement.cut.
 	if h.released {
+		// A drain came before the successor's start. The time that counts is the drain's, and the successor has already
+		// reported the connections that the drain closed.
 		s.mu.Lock()
 		retirement.report.Waited = s.drain.waited
 		s.mu.Unlock()
-		retirement.cut = s.describeLostWork(stops, 0, stopErr)
+		retirement.cut = s.describeLostWork(stopsCtx, 0, stopErr)
 	} else {
-		retirement.cut = s.describeLostWork(stops, cut+owned, stopErr)
-		if why := context.Cause(clients); why != nil && retirement.cut != "" {
+		retirement.cut = s.describeLostWork(stopsCtx, cutConns+hijackedConns, stopErr)
+		if why := context.Cause(clientsCtx); why != nil && retirement.cut != "" {
 			retirement.cut += ", because " + why.Error()
 		}
 	}

@@ -99,12 +99,12 @@ func (s *Sockets) spawn(ctx context.Context, path string, stats predecessor) (*s
 	return child, nil
 }
 
-// successorEnvAndFiles returns the environment and the descriptors for the new process of a hand-over. The standard
-// streams come first, then the service manager's sockets with their original numbers, then the other files, and last
-// theirs, the successor's end of the socket pair between both processes, which it recognizes by nonce. The caller must
-// call done after the fork, even if that fails.
-func (s *Sockets) successorEnvAndFiles(next features.Binary, stats predecessor, theirs int,
+// successorEnvAndFiles returns the environment and the descriptors for the new process of a hand-over. linkFD is the
+// successor's end of the socket pair between both processes, which it recognizes by nonce. The caller must call done
+// after the fork, even if that fails.
+func (s *Sockets) successorEnvAndFiles(next features.Binary, stats predecessor, linkFD int,
 	nonce string) (env []string, files []uintptr, done func(), err error) {
+	// The standard streams come first.
 	var table descriptorTable
 	for fd := range firstFD {
 		if _, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil {
@@ -122,13 +122,14 @@ func (s *Sockets) successorEnvAndFiles(next features.Binary, stats predecessor, 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// Pass duplicates, because the application may close its descriptors before the fork.
+	// Next come the service manager's sockets, with their original numbers, and then the other files. Pass duplicates,
+	// because the application may close its descriptors before the fork.
 	state.Manager, err = s.passFiles(&state, next, table.addDuplicate)
 	if err != nil {
 		table.closeDuplicates()
 		return nil, nil, nil, err
 	}
-	state.Link = &link{FD: table.add(theirs), Nonce: nonce}
+	state.Link = &link{FD: table.add(linkFD), Nonce: nonce} // the link comes last
 
 	// Without WATCHDOG_PID, any process assumes that the systemd watchdog applies to it. Binaries built with older
 	// library versions rely on that.

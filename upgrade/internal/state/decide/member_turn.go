@@ -150,6 +150,8 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 	if v.AwaitsLeader(turn) && !v.Leads() {
 		return v.serveWhileDelayed()
 	}
+
+	// If the application has no Drain hook, a grace period precedes the request.
 	if v.Local.GraceLeft > 0 {
 		return Step{Wait: v.Local.GraceLeft}
 	}

@@ -63,7 +63,8 @@ func (v *View) trackMembership() Step {
 		return Step{}
 	}
 
-	// Avoid another scan of a large cluster if nothing has changed.
+	// Avoid another scan of a large cluster if it has exactly the planned members (AsPlanned caches that answer), and
+	// the run has recorded as many departures as arrivals.
 	asPlanned := v.AsPlanned || v.PlannedMembers()
 	if asPlanned && len(v.Run.Joined) == len(v.Run.Left) {
 		return Step{}
@@ -74,31 +75,29 @@ func (v *View) trackMembership() Step {
 // recordJoinOrLeave returns the step that records one member that has joined or left, or the zero Step if the run
 // already lists them all.
 func (v *View) recordJoinOrLeave() Step {
-	// unseen starts as all members that the run knows, and loses each one that is accounted for.
 	known := slices.Concat(v.Plan.Members, v.Run.Joined)
-	unseen := make(map[string]bool, len(known))
+	toFind := make(map[string]bool, len(known)) // the members that the run knows, until they are accounted for
 	for _, id := range known {
-		unseen[id] = true
+		toFind[id] = true
 	}
 
-	// A current member that is not in unseen is unknown to the run, so it has joined.
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if !unseen[id] {
+		if !toFind[id] { // the run does not know this member, so it has joined
 			run := v.Draft()
 			run.Joined = append(slices.Clone(run.Joined), id)
 			run.Add(v.Now, id, "member.joined", "joined the cluster; it is added to this run")
 			return writeRun(run)
 		}
-		delete(unseen, id)
+		delete(toFind, id)
 	}
 
-	// The members that remain unseen have left. Record the first whose absence is not on record yet.
+	// The known members that were not found have left. Record the first whose absence is not on record yet.
 	for _, id := range slices.Concat(v.Run.Left, v.Plan.Forgotten) {
-		delete(unseen, id)
+		delete(toFind, id)
 	}
 	for _, id := range known {
-		if unseen[id] {
+		if toFind[id] {
 			run := v.Draft()
 			run.Left = append(slices.Clone(run.Left), id)
 			run.Add(v.Now, id, "member.left", "left the cluster; it is skipped")

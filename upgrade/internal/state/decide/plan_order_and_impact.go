@@ -29,6 +29,8 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 		if rank(a) != rank(b) {
 			return rank(a) - rank(b)
 		}
+
+		// Both members have the same rank. Those that cannot restart concurrently keep their order.
 		if !r.ByZone || v.needsExclusiveTurn(string(a.ID)) {
 			return 0
 		}
@@ -36,22 +38,23 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 	})
 }
 
-// OrderReason explains the position of m in the turn order, for the plan. If first is set, the explanation for a voter
-// includes the quorum figures. fixed means that leadership cannot be transferred.
-func (v *View) OrderReason(m cluster.Member, first, fixed bool) string {
+// OrderReason explains the position of m in the turn order, for the plan. If withQuorum is set, the explanation for a
+// voter includes the quorum figures.
+func (v *View) OrderReason(m cluster.Member, withQuorum, cannotTransfer bool) string {
 	switch {
 	case v.Standalone():
 		return "it is alone"
-	case m.Leader && fixed:
+	case m.Leader && cannotTransfer:
 		return "is the leader, cannot transfer leadership: restarts last"
 	case m.Leader:
 		return "is the leader, so it goes last"
 	case !m.Voter:
 		return "is a non-voter, so it goes first"
-	case !first: // count the voters once, not for each member
+	case !withQuorum:
 		return "not leading"
 	}
 
+	// Counting the voters scans all members, which is why callers do not ask for the figures of every member.
 	voters, needed := v.Voters()
 	if voters <= needed {
 		return "not leading"
@@ -63,8 +66,8 @@ func (v *View) OrderReason(m cluster.Member, first, fixed bool) string {
 }
 
 // ClientImpact returns sentences for the plan that describe how the given turns affect clients. atOnce is the number of
-// concurrent restarts, method names the restart method, and fixed means that leadership cannot be transferred.
-func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, fixed bool) []string {
+// concurrent restarts, and method names the restart method.
+func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, cannotTransfer bool) []string {
 	restarts := map[string]bool{}
 	for _, turn := range turns {
 		restarts[turn.Member] = true
@@ -83,7 +86,7 @@ func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, fix
 	// Without a quorum, writes do not need the leader.
 	leader := v.leader()
 	if restarts[leader] && !v.quorumless() {
-		if fixed {
+		if cannotTransfer {
 			impact = append(impact, leader+" cannot transfer leadership: "+
 				"no writes from its exit until a new leader is elected or it is back")
 		} else {

@@ -51,13 +51,14 @@ func (v *View) Rejected() (all []string) {
 		}
 	}
 
-	// A rollback rejects the release that it leaves even if it has stopped half-way.
+	// A rollback rejects the release that it leaves (From) as soon as any member runs its target, even if it has
+	// stopped half-way.
 	leavesRelease := run.Kind == tracking.KindRollback && run.From != run.Archive.Version
 	if leavesRelease && v.AnyRuns(run.Archive.Version) {
 		all = withPast(all, run.From)
 	}
 
-	// The members of a fleet may have rolled back locally from the target that this run has set.
+	// A fleet's target that this run has set is rejected too, if no member runs it and one has rolled it back locally.
 	target := run.Fleet.Target.Version
 	if run.ID == run.Fleet.SetBy && !v.AnyRuns(target) && v.rolledBackLocally(target) {
 		all = withPast(all, target)
@@ -105,8 +106,7 @@ func (v *View) explicitTargets(usual string) (all []string) {
 		return nil
 	}
 
-	// Collect the kept versions that may be named: rejected ones, the last good one, and one that machine images
-	// brought to a whole fleet without a run. If a fleet cannot obtain the default target, any kept version qualifies.
+	// Collect the kept versions that may be named. If a fleet cannot obtain the default target, all of them may be.
 	usualUnobtainable := v.Fleet && usual != "" && !v.anyHas(usual)
 	for _, id := range v.reportingIDs() {
 		for _, version := range v.versionsOn(id) {
@@ -114,8 +114,10 @@ func (v *View) explicitTargets(usual string) (all []string) {
 				continue
 			}
 			if slices.Contains(all, version) || v.retraction(version) != nil {
-				continue
+				continue // it is listed already, or an operator has retracted its migration
 			}
+
+			// isTargetByName accepts a rejected version, the last good one, and one that came with machine images.
 			if usualUnobtainable || v.isTargetByName(version, usual) {
 				all = append(all, version)
 			}

@@ -31,17 +31,21 @@ func (v *View) nextInRestart() Step {
 		return Step{Wait: slotPoll}
 	}
 
-	// A run, which an older library version may start despite the restart, or a halt of the fleet cancels the restart.
-	// A drain whose member is permitted to stop (the holder) outlasts both, and also a rollback.
+	// The restart is overtaken by a run, which an older library version may start despite it, and by a fleet that is
+	// halted or whose database has lost a write (Rewound).
 	overtaken := v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound
+
+	// Cancel an overtaken restart, unless it is a drain whose member (the holder) is already permitted to stop.
 	if overtaken && restart.Wish != tracking.Cancel && v.Holder() == "" {
 		return v.CancelRestart("a run, or a halt of the fleet")
 	}
+
 	// End a drain that an older library version has only marked as cancelled.
 	if restart.Drain && restart.Wish == tracking.Cancel {
 		return v.CancelRestart(restart.CancelledBy)
 	}
 
+	// A member takes its own turn only once its application has started.
 	var ownStep Step
 	hasTurn := restart.Turn != nil && restart.Turn.Member == v.Self
 	if hasTurn && !v.Local.Restart.BeforeStart {

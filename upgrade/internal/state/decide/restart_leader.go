@@ -137,7 +137,7 @@ func (v *View) unableToRestart(id string) bool {
 }
 
 // nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.
-func (v View) nextToRestart() (member string, wait *tracking.Waiting) {
+func (v View) nextToRestart() (member string, firstRefusal *tracking.Waiting) {
 	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.unableToRestart)
 
 	// The leader goes last, unless its turn only confirms that it runs its installed file.
@@ -148,10 +148,10 @@ func (v View) nextToRestart() (member string, wait *tracking.Waiting) {
 
 	v.outageCache = &outage{} // the gates scan the members only once; v is a copy
 	for _, id := range due {
-		// wait is set if an earlier member was refused. The leader overtakes that member only if it is the cause of the
-		// refusal, that is, the member is waiting for the leader to become healthy.
-		overtakes := id == v.Self && wait != nil
-		if overtakes && !slices.Contains(wait.Because, v.Self) {
+		// The leader (this member) overtakes a refused member only if that member waits for the leader to become
+		// healthy.
+		overtakes := id == v.Self && firstRefusal != nil
+		if overtakes && !slices.Contains(firstRefusal.Because, v.Self) {
 			break
 		}
 
@@ -159,11 +159,11 @@ func (v View) nextToRestart() (member string, wait *tracking.Waiting) {
 		if refusal == nil {
 			return id, nil
 		}
-		if wait == nil {
-			wait = refusal
+		if firstRefusal == nil {
+			firstRefusal = refusal
 		}
 	}
-	return "", wait
+	return "", firstRefusal
 }
 
 // grantRestart returns the leader's step between the turns of a rolling restart. It refreshes the pending members,

@@ -65,7 +65,7 @@ func (v *View) mustUndrain() bool {
 	}
 	turn := restart.Turn
 	if turn == nil || turn.Asked != local.Nonce {
-		return true // the turn was revoked
+		return true // the turn was revoked, so it no longer holds this member's request
 	}
 
 	answerTimeout := backoff.Delay(turn.Attempt, baseAnswerTimeout, time.Hour)
@@ -75,7 +75,7 @@ func (v *View) mustUndrain() bool {
 	if local.RequestAge >= restart.Rules.RestartLease {
 		return true // a permission could no longer be used
 	}
-	return v.mustTransfer(v.Self)
+	return v.mustTransfer(v.Self) // a leadership transfer would delay the restart too
 }
 
 // ownRestart returns the local member's next step in its turn of a rolling restart.
@@ -83,11 +83,11 @@ func (v *View) ownRestart(turn tracking.Turn) Step {
 	restart := v.Run.Restart
 	local := &v.Local.Restart
 
-	// First record what only this member knows.
+	// First record what only this member knows: that a rollback is forbidden, or that its turn has failed.
 	if local.NoWayBack != "" && local.NoWayBack != restart.NoWayBack {
 		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = local.NoWayBack })
 	}
-	if failure := local.Failure; failure != nil && v.Holder() == "" {
+	if failure := local.Failure; failure != nil && v.Holder() == "" { // a drain's reservation outlasts a failure
 		return v.endRestart(failure.Reason, failure.Message, failure.Do)
 	}
 
@@ -103,11 +103,11 @@ func (v *View) ownRestart(turn tracking.Turn) Step {
 		return Step{Wait: 100 * time.Millisecond}
 	}
 
-	// The leader has permitted the restart. Either this is the new process, or the old one has yet to restart.
-	if turn.OldBoot != v.Boot {
+	// The leader has permitted the restart.
+	if turn.OldBoot != v.Boot { // this is already the new process
 		return v.afterRestart(turn)
 	}
-	if local.Nonce != "" {
+	if local.Nonce != "" { // this is the old process, and its request is still pending
 		return Step{Do: ActRestart}
 	}
 
@@ -267,8 +267,8 @@ func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *tracking.Run 
 // afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn, and marks the
 // turn as accepted once it has stayed ready.
 func (v *View) afterRestart(turn tracking.Turn) Step {
-	// A wrong binary or repeated exits fail a restart, but not a drain: a patch may have installed a package, and a
-	// failure would end the reservation of this member's absence, which keeps others from being drained.
+	// A wrong binary or repeated exits fail a rolling restart. They never fail a drain, during which the operator may
+	// have installed another package. A failed drain would also end its reservation, and let a second member stop.
 	mayFail := !v.Run.Restart.Drain
 
 	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
@@ -278,7 +278,7 @@ func (v *View) afterRestart(turn tracking.Turn) Step {
 		return v.endRestart(reasons.WrongDigest, cause, remedy)
 	}
 
-	// Announce this process. From here on, Attempt counts the processes that have started.
+	// The first new process announces itself in the turn. From here on, Attempt counts the processes that have started.
 	if turn.NewBoot == "" {
 		return v.moveRestart(tracking.Rejoining, func(next *tracking.Turn) {
 			next.NewBoot = v.Boot
@@ -313,15 +313,16 @@ func (v *View) awaitReadyAfterRestart(turn tracking.Turn) Step {
 		return v.moveRestart(tracking.Accepted, func(*tracking.Turn) {})
 	}
 
-	// While the log replay still advances, double the time limit whenever half of it is used, up to MemberTimeout.
+	// turn.Confirm is this process's time limit, and Replayed the time that it has spent on a log replay that advances.
+	// Double the limit whenever the replay has used half of it, up to MemberTimeout.
 	if 2*local.Replayed > turn.Confirm && turn.Confirm < restart.Rules.MemberTimeout {
 		return v.editRestart(func(r *tracking.Restart) {
 			r.Turn.Confirm = min(2*turn.Confirm, r.Rules.MemberTimeout)
 		})
 	}
 
-	// A cancelled restart waits only briefly for this process to become ready. If an old process is on standby, the old
-	// one reports the failure, once it has taken over.
+	// A cancelled restart waits only briefly for this process to become ready, and this process then ends it. An old
+	// process on standby does that instead, once it has taken over.
 	if v.GivesUpRestart() && !local.Standby {
 		return v.endRestart(reasons.Cancelled, local.Obstacle.Message, fixSettings(v.Self))
 	}

@@ -136,6 +136,8 @@ func (v *View) cancelledBeforeAnyChange() bool {
 	if run.Reason != reasons.Cancelled || !v.Leads() {
 		return false
 	}
+
+	// Back.To, the target of the queued rollback, is the version that every unchanged member still runs.
 	if run.Back.To == run.Archive.Version {
 		return false // the reported versions cannot tell two builds of one version apart
 	}

@@ -42,13 +42,13 @@ func (v *View) LeadsForward(to string) bool {
 		return false
 	}
 
-	// Undoing the recorded run reverses its direction, whatever the version numbers are.
+	// Returning to the version before the recorded run reverses that run's direction, whatever the version numbers are.
 	if to == run.From {
 		if isRollback {
-			return true
+			return true // it undoes a rollback
 		}
 		if !run.Started.IsZero() && v.AnyRuns(v.RunVersion()) {
-			return false
+			return false // it undoes an upgrade
 		}
 	}
 
@@ -77,15 +77,17 @@ func (v *View) isNewerThanRunning(to string) bool {
 // cannot. Both the status and the rollback itself are built from this result, so they cannot disagree.
 func (v *View) RollbackPlan() api.StatusRollback {
 	run := &v.Run
-	usual := v.rollbackTarget()
+	defaultTarget := v.rollbackTarget()
 	plan := api.StatusRollback{
-		To:        usual,
-		ByName:    v.explicitTargets(usual),
+		To:        defaultTarget,
+		ByName:    v.explicitTargets(defaultTarget),
 		LastGood:  v.keptLastGood(),
 		Unhealthy: run.Unhealthy,
 		Members:   []string{},
 		Cannot:    []string{},
 	}
+
+	// The operator's request may replace the default target, but only with one of the versions in ByName.
 	if slices.Contains(plan.ByName, v.NamedTarget) {
 		plan.To = v.NamedTarget
 	}
@@ -111,6 +113,7 @@ func (v *View) RollbackPlan() api.StatusRollback {
 		return api.StatusRollback{Members: []string{}, Cannot: []string{}, ByName: plan.ByName}
 	}
 
+	// After a finished rollback that has reached all healthy members, the target is one version further back.
 	plan.Further = run.Kind == tracking.KindRollback && run.Status == tracking.Finished && !v.AnyOffTarget()
 	return plan
 }
@@ -331,8 +334,8 @@ func (v *View) VersionUndoneBy(to string) string {
 }
 
 // KnownObstacle returns a refusal if a member's report shows that it cannot roll back to version to, and otherwise nil.
-// If checked is set, a check that the member failed in the recorded rollback counts too.
-func (v *View) KnownObstacle(id, to string, checked bool) *api.Refusal {
+// If includeChecks is set, a check that the member failed in the recorded rollback counts too.
+func (v *View) KnownObstacle(id, to string, includeChecks bool) *api.Refusal {
 	running := v.runningVersion(id)
 	if v.irreversible(id) && running != to {
 		return &api.Refusal{
@@ -356,7 +359,7 @@ func (v *View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 
 	check := v.checkResult(id)
 	checkFailed := check != nil && check.Text != ""
-	if checked && checkFailed && v.Run.Kind == tracking.KindRollback {
+	if includeChecks && checkFailed && v.Run.Kind == tracking.KindRollback {
 		return &api.Refusal{
 			Kind:    api.NotReady,
 			Reason:  check.Reason,
@@ -374,14 +377,13 @@ func MissingTargetRemedy(id, to string) string {
 		"or install a newer release, which brings all members to one version", to, id)
 }
 
-// CheckRollbackExclusions returns a refusal if a rollback cannot start. cannot has the refusals of the members that are
-// unable to roll back, and without lists the members that the operator excludes. A reachable member may be excluded
-// only if it cannot roll back, and still counts toward the quorum.
-func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) error {
-	// excluded is the operator's list, plus the members that a fleet skips automatically because they lack the target.
-	excluded := without
+// CheckRollbackExclusions returns a refusal if a rollback cannot start. refusals has one entry for each member that is
+// unable to roll back. A reachable member may be excluded only if it is unable to, and still counts toward the quorum.
+func (v *View) CheckRollbackExclusions(refusals []*api.Refusal, excludedByOperator []string) error {
+	// A fleet also excludes, automatically, the members that lack the target.
+	excluded := excludedByOperator
 	var unable []string
-	for _, refusal := range cannot {
+	for _, refusal := range refusals {
 		unable = append(unable, refusal.Member)
 		if v.Fleet && LacksTarget(refusal.Reason) {
 			excluded = Union(excluded, []string{refusal.Member})
@@ -391,7 +393,7 @@ func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) 
 
 	// A member that cannot roll back blocks the rollback, unless it is excluded.
 	var blocking []*api.Refusal
-	for _, refusal := range cannot {
+	for _, refusal := range refusals {
 		if !slices.Contains(excluded, refusal.Member) {
 			blocking = append(blocking, refusal)
 		}
@@ -399,11 +401,11 @@ func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) 
 	if len(blocking) > 0 {
 		return refuseBlockedRollback(blocking, excluded, anyRollsBack)
 	}
-	if len(cannot) > 0 && !anyRollsBack {
-		return cannot[0] // no member is left to roll back
+	if len(refusals) > 0 && !anyRollsBack {
+		return refusals[0] // no member is left to roll back
 	}
 
-	// The exclusions that the rollback does not justify follow the rules of an upgrade.
+	// Excluding a member that could roll back follows the same rules as in an upgrade.
 	return v.CheckExcludable(v.unjustifiedExclusions(excluded, unable))
 }
 

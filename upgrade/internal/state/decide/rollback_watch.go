@@ -41,17 +41,18 @@ func undoesFinished(r *tracking.Run) bool { return ranLast(r) != "" && ranLast(r
 // the members roll back. It sets Troubled if that release has failed or has an alarm, and Damaged if the alarm is about
 // replicas.
 func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
-	old := &v.Run
+	previous := &v.Run // the run that the rollback replaces
 
-	if rollback.RetryOf != "" && rollback.RetryOf == old.ID {
+	// A mark is set by storing the ID of the run to which it applies.
+	if rollback.RetryOf != "" && rollback.RetryOf == previous.ID {
 		// A retry inherits the marks of the earlier attempt.
-		if old.Troubled == old.ID {
+		if previous.Troubled == previous.ID {
 			rollback.Troubled = rollback.ID
 		}
-		if old.Damaged == old.ID {
+		if previous.Damaged == previous.ID {
 			rollback.Damaged = rollback.ID
 		}
-	} else if isFailedUpgradeTo(old, rollback.From) {
+	} else if isFailedUpgradeTo(previous, rollback.From) {
 		rollback.Troubled = rollback.ID
 	}
 
@@ -62,9 +63,9 @@ func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 	}
 
 	// Carry over a ban on automatic rollbacks of the upgrade that is being undone.
-	if old.NoRollback != "" && old.NoRollbackOf == rollback.RollbackOf {
-		rollback.NoRollback = old.NoRollback
-		rollback.NoRollbackOf = old.NoRollbackOf
+	if previous.NoRollback != "" && previous.NoRollbackOf == rollback.RollbackOf {
+		rollback.NoRollback = previous.NoRollback
+		rollback.NoRollbackOf = previous.NoRollbackOf
 	}
 }
 

@@ -56,7 +56,8 @@ func (v *View) notServing(m cluster.Member) string {
 
 // MembersServing returns the check that counts the serving members of a fleet, and warns if too few serve.
 func (v *View) MembersServing() api.Check {
-	// Build just enough of a status for CountServing. NotServing alone decides, since it covers unhealthy members too.
+	// Build just enough of a status for CountServing. Every member is marked as Healthy, so that only NotServing
+	// decides: it already has a reason for an unhealthy member.
 	status := api.Status{Fleet: v.StatusFleet()}
 	for _, m := range v.Members {
 		member := api.StatusMember{ID: string(m.ID), Healthy: true, NotServing: v.notServing(m)}
@@ -85,28 +86,28 @@ func (v *View) MembersServing() api.Check {
 }
 
 // CostOfStop describes the outage that begins if the local member stops now, or returns "" if the others can spare it.
-// It needs only the members.
+// The view need not have the members' reports.
 func (v *View) CostOfStop() string {
 	if self, _ := v.MemberOf(v.Self); !self.Voter {
 		return ""
 	}
 
 	var down []string
-	left := 0
+	othersUp := 0
 	for _, m := range v.Members {
 		id := string(m.ID)
 		if !m.Voter || id == v.Self {
 			continue
 		}
-		if m.Healthy && id != v.Holder() {
-			left++
+		if m.Healthy && id != v.Holder() { // the holder of a drain may stop at any time
+			othersUp++
 		} else {
 			down = append(down, id)
 		}
 	}
 
 	voters, needed := v.Voters()
-	if left >= needed {
+	if othersUp >= needed {
 		return ""
 	}
 
@@ -114,7 +115,7 @@ func (v *View) CostOfStop() string {
 	if v.quorumless() {
 		cost = "this stop leaves too few servers"
 	}
-	cost += fmt.Sprintf(": %d of %d are left, and %d are needed", left, voters, needed)
+	cost += fmt.Sprintf(": %d of %d are left, and %d are needed", othersUp, voters, needed)
 	if len(down) > 0 {
 		cost += "; down, stopping or drained: " + nameMembers(down)
 	}

@@ -318,9 +318,9 @@ func roleOf(m cluster.Member, clusterSize int) string {
 	return "non-voter"
 }
 
-// Actions returns the commands that an operator can use in the state of r. kept is true if a commit would delete a
-// previous binary, and moves is true if a new rollback would change a member's binary.
-func Actions(r *tracking.Run, kept, moves bool) []string {
+// Actions returns the commands that an operator can use in the state of r. keepsPrevious is true if a commit would
+// delete a previous binary, and rollbackChanges if a new rollback would change a member's binary.
+func Actions(r *tracking.Run, keepsPrevious, rollbackChanges bool) []string {
 	actions := []string{}
 	cancelling := r.Wish == tracking.Cancel && r.Status != tracking.None
 	if cancelling || r.GoesBack() {
@@ -337,11 +337,11 @@ func Actions(r *tracking.Run, kept, moves bool) []string {
 	switch r.Status {
 	case tracking.None:
 		actions = append(actions, "stage")
-		mayRollBack = moves
-		mayCommit = kept
+		mayRollBack = rollbackChanges
+		mayCommit = keepsPrevious
 	case tracking.Staged:
 		actions = append(actions, "start")
-		mayRollBack = moves
+		mayRollBack = rollbackChanges
 	case tracking.Working:
 		if paused {
 			actions = append(actions, "resume")
@@ -352,11 +352,11 @@ func Actions(r *tracking.Run, kept, moves bool) []string {
 		if r.Reason != reasons.RecordRestored {
 			actions = append(actions, "retry")
 		}
-		mayRollBack = moves
+		mayRollBack = rollbackChanges
 	case tracking.Finished:
 		undidNothing := r.Kind == tracking.KindRollback && !r.Ended.IsZero() && noTurnGranted(r)
-		mayRollBack = moves
-		mayCommit = kept && !undidNothing
+		mayRollBack = rollbackChanges
+		mayCommit = keepsPrevious && !undidNothing
 	}
 
 	if mayRollBack {

@@ -154,15 +154,16 @@ func (v *View) reverted(id string) *tracking.Failure {
 	if result.State == tracking.TurnFailed {
 		return &tracking.Failure{Member: id, Reason: result.Reason, Text: result.Text}
 	}
-	if v.Run.Kind == tracking.KindRollback || v.Finished(id) {
+	if v.Run.Kind == tracking.KindRollback || v.Finished(id) { // Finished: the member still runs the run's binary
 		return nil
 	}
 
-	// The upgrade's turn succeeded, but the member no longer runs the binary that the turn installed. Older library
-	// versions do not report that as a failed turn, so for them the cause is inferred from the running version.
+	// The upgrade's turn succeeded, but the member no longer runs the binary that the turn installed.
 	if v.Fleet || v.Supports(id, features.Watch) {
-		return nil
+		return nil // such a member reports a lost binary itself, as a failed turn
 	}
+
+	// Older library versions do not report the loss, so infer its cause from the running version.
 	running := v.runningVersion(id)
 	if running == v.Run.From {
 		text := fmt.Sprintf("rolled back to %s after the trial of %s", running, result.Version)

@@ -132,12 +132,12 @@ type verdictCount struct {
 }
 
 // countVerdicts summarizes the canary results of all healthy members, to decide whether to raise the alarm. It also
-// picks one result to show to operators (first), preferably a degraded one.
-func (v *View) countVerdicts(verdict verdicts) verdictCount {
+// picks the result to show to operators, preferably a degraded one.
+func (v *View) countVerdicts(resultOf verdicts) verdictCount {
 	var count verdictCount
 	for _, member := range v.Members {
 		id := string(member.ID)
-		result := verdict(id)
+		result := resultOf(id)
 		if result == nil {
 			continue
 		}
@@ -152,7 +152,8 @@ func (v *View) countVerdicts(verdict verdicts) verdictCount {
 			count.judged++
 		}
 
-		// As long as no member is degraded, show one that has had its turn.
+		// count.first is the result to show. Until a degraded result takes that place, it is the most informative one
+		// among the members that have had their turns.
 		if betterEvidence(result, count.first) && v.TurnResult(id) != nil {
 			count.first = result
 		}
@@ -231,9 +232,9 @@ func restsOnRequests(result *tracking.Analysis) bool {
 	return result.Verdict == tracking.VerdictPassed
 }
 
-// nextCanary reports whether the first wave (batch of members) needs another canary, because it would otherwise end
-// without testing the release on client requests. due lists the members that await a turn. ordered is due, with the
-// additional canary, a follower that has client traffic, moved to the front.
+// nextCanary adds a canary to a first wave that would otherwise end without testing the release on client requests.
+// It moves a follower with client traffic to the front of due, the members that await a turn, and sets extends. If no
+// canary is needed or available, it returns due unchanged.
 func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
 	wave := v.wave()
 	inFirstWave := v.InWaves() && wave.Number == 1
@@ -338,13 +339,13 @@ func analysisWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting
 // StatusAnalysis returns the canary analysis section of the status, or nil if there is no result.
 func (v *View) StatusAnalysis() *api.StatusAnalysis {
 	v = v.WithDueAlarms()
-	state, verdict, ok := v.analysisToShow()
+	shown, resultOf, ok := v.analysisToShow()
 	if !ok {
 		return nil
 	}
 
-	count := v.countVerdicts(verdict)
-	evidence := v.evidenceToShow(state, count, verdict)
+	count := v.countVerdicts(resultOf)
+	evidence := v.evidenceToShow(shown, count, resultOf)
 	if evidence == nil {
 		return nil
 	}
@@ -354,50 +355,52 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 	}
 	return &api.StatusAnalysis{
 		Evidence: *evidence,
-		Alarm:    state.Alarm,
+		Alarm:    shown.Alarm,
 		Held:     v.pausedForAlarm(),
 		Degraded: count.degraded[:min(len(count.degraded), maxListed)],
-		Deferred: slices.DeleteFunc(slices.Clone(state.Deferred), getsNoSecondTurn),
+		Deferred: slices.DeleteFunc(slices.Clone(shown.Deferred), getsNoSecondTurn),
 	}
 }
 
 // analysisToShow returns the analysis that the status shows, with the current text of its alarm, and the members'
 // verdicts on its release. ok is false if there is no such analysis.
 func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
-	// Find the canary alarm that is in effect, if any, and then the stored analysis that it belongs to.
-	var alarm api.Alarm
-	if alarms := v.Alarms(nil); len(alarms) > 0 && alarms[0].Source == situation.AlarmCanary {
-		alarm = alarms[0]
+	// inEffect is the canary alarm that is in effect, with an up-to-date text. Its Version is "" if there is none.
+	var inEffect api.Alarm
+	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary { // canary alarms are listed first
+		inEffect = all[0]
 	}
 
-	current := v.Run.Analyzed()
-	if current.Alarm != "" && VersionOf(current) == alarm.Version {
-		current.Alarm = alarm.Text
-		return current, v.analysisOf, true
+	// Show this run's analysis if it has raised that alarm.
+	ofThisRun := v.Run.Analyzed()
+	if ofThisRun.Alarm != "" && VersionOf(ofThisRun) == inEffect.Version {
+		ofThisRun.Alarm = inEffect.Text
+		return ofThisRun, v.analysisOf, true
 	}
 
-	// While no run is in progress, show the alarm of an earlier release rather than a run without an alarm, since older
-	// commands and the web page read only this section of the status.
+	// While no run is in progress, show the analysis of an earlier run if that one has raised the alarm. Older commands
+	// and the web page read only this section of the status, and would otherwise miss the alarm.
 	if v.Run.Status != tracking.Working {
-		for _, earlier := range v.Run.Alarms {
-			if VersionOf(earlier) == alarm.Version {
-				earlier.Alarm = alarm.Text
-				return earlier, v.verdictsOn(alarm.Version), true
+		for _, ofEarlierRun := range v.Run.Alarms { // Run.Alarms stores whole analyses
+			if VersionOf(ofEarlierRun) == inEffect.Version {
+				ofEarlierRun.Alarm = inEffect.Text
+				return ofEarlierRun, v.verdictsOn(inEffect.Version), true
 			}
 		}
 	}
 
+	// There is no alarm to show, so show this run's analysis without one, provided that the run has started.
 	if v.Run.Started.IsZero() {
 		return tracking.RunAnalysis{}, nil, false
 	}
-	current.Alarm = "" // any stored alarm is not in effect
-	return current, v.analysisOf, true
+	ofThisRun.Alarm = ""
+	return ofThisRun, v.analysisOf, true
 }
 
-// evidenceToShow returns the one member's result that the status shows for state, or nil if there is none.
-func (v *View) evidenceToShow(state tracking.RunAnalysis, count verdictCount, verdict verdicts) *tracking.Analysis {
+// evidenceToShow returns the one member's result that the status shows for the analysis shown, or nil if there is none.
+func (v *View) evidenceToShow(shown tracking.RunAnalysis, count verdictCount, resultOf verdicts) *tracking.Analysis {
 	// Unless there is an alarm to explain, show the trial that the run is waiting for.
-	if state.Alarm == "" {
+	if shown.Alarm == "" {
 		if awaited := v.awaitedVerdict(); awaited != nil {
 			return awaited
 		}
@@ -408,7 +411,8 @@ func (v *View) evidenceToShow(state tracking.RunAnalysis, count verdictCount, ve
 		}
 	}
 
-	stored := state.Evidence
+	// If the analysis has stored no result, take the best one that count has found in the members' reports.
+	stored := shown.Evidence
 	if stored == nil {
 		return cmp.Or(count.first, count.failed) // a trial may fail after its run was cancelled
 	}
@@ -416,11 +420,11 @@ func (v *View) evidenceToShow(state tracking.RunAnalysis, count verdictCount, ve
 	// Prefer to show a degraded member, unless the stored result explains why the run has failed.
 	explainsFailure := stored.Verdict == tracking.VerdictFailed && v.Run.Status == tracking.Failed
 	if len(count.degraded) > 0 && stored.Verdict != tracking.VerdictDegraded && !explainsFailure {
-		return count.first
+		return count.first // a degraded member's result
 	}
 
 	// The member's report has the time series, and may be newer.
-	if latest := verdict(stored.Member); latest != nil && latest.Verdict == stored.Verdict {
+	if latest := resultOf(stored.Member); latest != nil && latest.Verdict == stored.Verdict {
 		return latest
 	}
 	return stored

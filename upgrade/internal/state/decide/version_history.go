@@ -29,12 +29,14 @@ func (v *View) TargetFromHistory() string {
 		return to
 	}
 
+	runByAll := v.sharedVersion(v.reportingIDs()) // "" if the versions are mixed
+
 	// An upgrade that has failed halfway is undone, even if the upgraded members are unreachable now.
-	runByAll := v.sharedVersion(v.reportingIDs())
 	upgradeFailed := v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed
 	if upgradeFailed && runByAll != v.Run.Archive.Version && v.AnyRuns(v.RunVersion()) {
 		return v.versionBeforeRun()
 	}
+
 	if runByAll != "" {
 		return v.commonVersionBefore(runByAll)
 	}
@@ -44,7 +46,8 @@ func (v *View) TargetFromHistory() string {
 		return v.commonVersionBefore(target)
 	}
 
-	// The versions are mixed. If none counts as the current one, the target is the last that ran on all members.
+	// The versions are mixed. settledVersion picks the one that counts as current. If it returns "", the target is the
+	// last version that ran on all members.
 	return v.commonVersionBefore(v.settledVersion())
 }
 
@@ -83,8 +86,8 @@ func (v *View) settledVersion() string {
 			return ""
 		}
 
-		// The member runs an older version. If it still keeps common, it got that version from a partial upgrade,
-		// unless it has missed the upgrade to common.
+		// The member runs an older version. If it also keeps common, a partial upgrade has moved it from common to that
+		// version, and the cluster is not settled. The exception is a member that has missed the upgrade to common.
 		if slices.Contains(versions, common) && !v.missedUpgrade(id, common) {
 			return ""
 		}
@@ -121,8 +124,8 @@ func (v *View) older(a, b string) bool {
 	return ok && order < 0
 }
 
-// historyWith returns the new value of Run.Ran, the last two versions that ran on all members, once all members run
-// version.
+// historyWith returns the new value of Run.Ran once all members run version. Run.Ran lists the last two versions that
+// ran on all members, so the result is normally the predecessor of version, followed by version.
 func (v *View) historyWith(version string) []string {
 	history := v.Run.Ran
 	alreadyLast := len(history) > 0 && history[len(history)-1] == version
@@ -130,16 +133,16 @@ func (v *View) historyWith(version string) []string {
 		return history
 	}
 
-	// The new history is the predecessor of version, followed by version. In a fleet's rollback, keep the release that
-	// it undoes as the predecessor, and ignore versions that came with machine images.
+	// After a fleet's rollback, the undone release (Run.From) stays the predecessor if the history already has it as
+	// such. This ignores versions that came with machine images.
 	fleetRollback := v.Fleet && v.Run.Kind == tracking.KindRollback
 	if fleetRollback && v.Run.From == Before(history, version) {
 		return []string{v.Run.From, version}
 	}
 
-	// A release beyond a fleet's target follows the version that it has replaced.
-	if release, before := v.aheadOfTarget(); release == version && before != "" {
-		return []string{before, version}
+	// If version is a release beyond a fleet's target, its predecessor is the version that it has replaced.
+	if ahead, replaced := v.aheadOfTarget(); ahead == version && replaced != "" {
+		return []string{replaced, version}
 	}
 
 	if before := v.commonVersionBefore(version); before != "" {

@@ -140,15 +140,14 @@ type grantBatch struct {
 }
 
 // grantAmong grants turns to as many members of due as the wave and the admission gate allow, in one write. due is in
-// turn order. later is the number of members that follow those in due, done the number that are finished, and all the
-// total.
-func (v *View) grantAmong(due []string, later, done, all int) Step {
+// turn order, and laterCount more members follow it. doneCount of the run's total members are finished.
+func (v *View) grantAmong(due []string, laterCount, doneCount, total int) Step {
 	if step := v.holdForAlarm(); step.Do != ActNothing {
 		return step
 	}
 
 	// Limit the concurrent turns, so that none goes beyond a requested pause, and older binaries take turns singly.
-	batch := grantBatch{maxTurns: rollout.MaxInFlight, done: done, all: all}
+	batch := grantBatch{maxTurns: rollout.MaxInFlight, done: doneCount, all: total}
 	if pauseAfter := v.Run.Rules.PauseAfter; pauseAfter > 0 {
 		batch.maxTurns = pauseAfter - v.countUpgraded(v.Participants())
 		if batch.maxTurns <= 0 {
@@ -168,7 +167,7 @@ func (v *View) grantAmong(due []string, later, done, all int) Step {
 	candidates, extendsCanary := v.nextCanary(v.byFitness(v.byZone(v.deferredLast(free))))
 	batch.extendsCanary = extendsCanary
 	busyCount := len(due) - len(free)
-	batch.remaining = len(candidates) + busyCount + later
+	batch.remaining = len(candidates) + busyCount + laterCount
 
 	step, refusal := v.grantToAdmitted(candidates, batch)
 	switch {
@@ -185,9 +184,10 @@ func (v *View) grantAmong(due []string, later, done, all int) Step {
 // grantToAdmitted returns the step that grants turns to the candidates that pass the admission gate, for as long as
 // there is room. If it grants none, it returns the zero Step, and the gate's first refusal if there was one.
 func (v View) grantToAdmitted(candidates []string, batch grantBatch) (step Step, refusal *tracking.Waiting) {
-	lastGranted := -1 // an index of candidates
+	lastGranted := -1 // an index of candidates, or -1 until a turn is granted
 	linesBefore := v.Run.Lines
 	for i, id := range candidates {
+		// One write may add only a limited number of lines to the transcript.
 		if !v.hasRoomForTurn(id, batch.maxTurns, v.Run.Lines-linesBefore) {
 			break
 		}
@@ -205,7 +205,7 @@ func (v View) grantToAdmitted(candidates []string, batch grantBatch) (step Step,
 
 		// The grant replaces the run in this copy of the view, so that the gate for the next candidate sees it.
 		run := v.Draft()
-		if lastGranted < 0 {
+		if lastGranted < 0 { // the first grant of this write
 			v.beginGrantBatch(&run, id, batch)
 		} else {
 			v.beginWave(&run, id, batch) // does nothing while the current wave lasts
@@ -219,7 +219,7 @@ func (v View) grantToAdmitted(candidates []string, batch grantBatch) (step Step,
 	if lastGranted < 0 {
 		return Step{}, refusal
 	}
-	v.announce(&v.Run, candidates[lastGranted+1:])
+	v.announce(&v.Run, candidates[lastGranted+1:]) // let the next members know that their turns are near
 	return writeRun(v.Run), nil
 }
 
@@ -304,14 +304,14 @@ func (v *View) beginWave(run *tracking.Run, first string, batch grantBatch) {
 	run.Add(v.Now, "", "wave.started", fmt.Sprintf("wave %d: %s", wave.Number, members))
 }
 
-// grantTo adds a turn for member to run. before is the number of members that went earlier, and all the total.
-func (v *View) grantTo(run *tracking.Run, member string, before, all int) {
+// grantTo adds a turn for member to run. wentEarlier of the run's total members have had their turns before it.
+func (v *View) grantTo(run *tracking.Run, member string, wentEarlier, total int) {
 	if v.Fleet {
 		v.noteGrant(&run.Fleet, v.runningVersion(member))
 	}
 
-	position := before + 1
-	othersFollow := position < all
+	position := wentEarlier + 1
+	othersFollow := position < total
 	canary := othersFollow && v.Run.Kind != tracking.KindRollback && v.isCanary(*run)
 	run.Turns = append(run.Turns, tracking.Turn{
 		Member:  member,
@@ -328,7 +328,7 @@ func (v *View) grantTo(run *tracking.Run, member string, before, all int) {
 		Yields:  true,
 	})
 
-	text := fmt.Sprintf("has its turn (%d of %d)", position, all)
+	text := fmt.Sprintf("has its turn (%d of %d)", position, total)
 	run.LastMember = member
 	run.LastAddr = v.Addr(member)
 	run.LastState = text

@@ -68,48 +68,48 @@ func (v *View) PlanWaves(rules tracking.Rules, due []string, serial string) *api
 	return v.forecast(rules, tracking.Wave{}, due, serial)
 }
 
-// forecast predicts the wave sizes, concurrency and remaining time of a run that has reached wave. due lists the
-// remaining members, including those with an active turn. serial, if not empty, is the reason why members must go one
-// at a time. The result is shown in plans and in the status.
-func (v *View) forecast(rules tracking.Rules, wave tracking.Wave, due []string, serial string) *api.Waves {
+// forecast predicts the wave sizes, concurrency and remaining time of a run, for plans and the status. due lists the
+// remaining members, including those with an active turn. whySerial is the reason why members must go one at a time,
+// or "".
+func (v *View) forecast(rules tracking.Rules, current tracking.Wave, due []string, whySerial string) *api.Waves {
 	settings := rules.Rollout
 	remaining := v.groupRemaining(due)
-	waves := &api.Waves{Rollout: settings, Current: wave.Number}
+	result := &api.Waves{Rollout: settings, Current: current.Number}
 
 	concurrency, limitedBy := v.maxConcurrent(rules)
-	if serial != "" && settings.Waves != "" {
+	if whySerial != "" && settings.Waves != "" {
 		concurrency = 1
-		waves.Notes = append(waves.Notes, "one member at a time: "+serial)
+		result.Notes = append(result.Notes, "one member at a time: "+whySerial)
 	}
 
-	// The leader follows the other members, in a wave of its own.
-	coming := v.predictWaves(settings, wave, remaining, concurrency)
-	waves.Sizes = append(v.pastWaveSizes(settings, wave), coming.sizes...)
+	// List the sizes of the past waves, then of the coming ones, and last the leader's wave of one.
+	coming := v.predictWaves(settings, current, remaining, concurrency)
+	result.Sizes = append(v.pastWaveSizes(settings, current), coming.sizes...)
 	for range remaining.leaders {
-		waves.Sizes = append(waves.Sizes, 1)
+		result.Sizes = append(result.Sizes, 1)
 	}
-	waves.AtOnce = min(concurrency, max(coming.largestGroup, len(v.Run.Turns)))
+	result.AtOnce = min(concurrency, max(coming.largestGroup, len(v.Run.Turns)))
 
 	// Explain what slows the run down.
-	if serial == "" && coming.largestGroup > concurrency {
-		waves.Notes = append(waves.Notes, fmt.Sprintf("at most %d at a time: %s", concurrency, limitedBy))
+	if whySerial == "" && coming.largestGroup > concurrency {
+		result.Notes = append(result.Notes, fmt.Sprintf("at most %d at a time: %s", concurrency, limitedBy))
 	}
-	if serial == "" && remaining.voters > 0 && settings.Waves != "" {
-		waves.Notes = append(waves.Notes, "voters are upgraded one at a time, after the other members")
+	if whySerial == "" && remaining.voters > 0 && settings.Waves != "" {
+		result.Notes = append(result.Notes, "voters are upgraded one at a time, after the other members")
 	}
 	if withoutZone := remaining.zones[""]; settings.ByZone && withoutZone > 0 {
 		subject := humanize.Count(withoutZone, "member has", "members have")
-		waves.Notes = append(waves.Notes, subject+" no zone; members without a zone count as one zone")
+		result.Notes = append(result.Notes, subject+" no zone; members without a zone count as one zone")
 	}
 
 	// A round of concurrent turns takes as long as one turn. Each voter and the leader need a round of their own, and
 	// each change of zone may split a round in two.
 	rounds := coming.rounds + remaining.voters + remaining.leaders
-	if settings.ByZone && waves.AtOnce > 1 {
+	if settings.ByZone && result.AtOnce > 1 {
 		rounds += max(0, len(remaining.zones)-1)
 	}
-	waves.Left = time.Duration(rounds) * v.turnTime(rules)
-	return waves
+	result.Left = time.Duration(rounds) * v.turnTime(rules)
+	return result
 }
 
 // remainingMembers counts the members that a run has yet to upgrade, by how they are scheduled.

@@ -74,6 +74,7 @@ type Option struct {
 // Table returns the declaration of every option of an upgrade or rollback, with a pointer to its field in o. The
 // command-line flags and the HTTP API's parameters are both derived from it.
 func (o *Options) Table() []Option {
+	// Sets of operations that several options share.
 	const (
 		upgrades = Start | Latest
 		checked  = Check | Plan | upgrades | Retry
@@ -92,7 +93,7 @@ func (o *Options) Table() []Option {
 		return option
 	}
 
-	// This one also matters where the release is staged.
+	// Unlike the other rollout options, --fetch-by-wave also applies to the operations that stage a release.
 	fetchByWave := inRollout(Option{
 		Flag: "fetch-by-wave", Bool: &o.Rollout.FetchByWave,
 		Usage: "in a fleet, download the release wave by wave instead of before the start",

@@ -50,19 +50,19 @@ func Validate(r tracking.Rollout) error {
 	refuse := func(remedy, format string, args ...any) error {
 		return &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest, Message: fmt.Sprintf(format, args...), Remedy: remedy}
 	}
-	const neither = "%s: %.40q is neither a number of members from 1 nor a whole share from 1%% to 100%%"
+	const badQuantity = "%s: %.40q is neither a number of members from 1 nor a whole share from 1%% to 100%%"
 
 	if n := strings.Count(r.Waves, ",") + 1; n > maxSizes {
 		return refuse("leave out the last ones: the last size repeats", "waves: %d sizes are more than %d", n, maxSizes)
 	}
 	for size := range strings.SplitSeq(r.Waves, ",") {
 		if _, ok := parseQuantity(size); !ok && r.Waves != "" {
-			return refuse("write them as in --waves 1,5%,25%", neither, "waves", size)
+			return refuse("write them as in --waves 1,5%,25%", badQuantity, "waves", size)
 		}
 	}
 
 	if _, ok := parseQuantity(r.MaxDown); !ok && r.MaxDown != "" {
-		return refuse("write it as in --max-down 3 or --max-down 10%", neither, "max-down", r.MaxDown)
+		return refuse("write it as in --max-down 3 or --max-down 10%", badQuantity, "max-down", r.MaxDown)
 	}
 
 	if r.MaxFailures > MaxFailures {

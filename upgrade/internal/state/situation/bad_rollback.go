@@ -94,17 +94,18 @@ func (p *plan) leaveBadVersion() {
 func (p *plan) leaveBadTarget() {
 	status := &p.Status
 	rollback := status.Run
-	alarmed := AlarmOn(Alarms(status), rollback.To)
+	targetHasAlarm := AlarmOn(Alarms(status), rollback.To)
 
-	// The version that the rollback left is no way out if it was failing too, or if a member no longer has it.
+	// Returning to rollback.From is no way out if that version was failing too (Troubled), or a member lacks it.
 	originMissing := status.Fleet == nil && !allHave(status, rollback.From)
 	if rollback.Troubled || originMissing {
-		if alarmed {
+		if targetHasAlarm {
 			p.add("install a fixed release", p.installCommand()...)
 		}
 		return
 	}
 
+	// Otherwise return to it, if the rollback has taken effect.
 	targetRuns := status.Versions[rollback.To] > 0
 	fleetRolledBack := status.Fleet != nil && Finished(status)
 	if targetRuns || fleetRolledBack {
@@ -113,7 +114,7 @@ func (p *plan) leaveBadTarget() {
 	}
 
 	// No member runs the target, so there is nothing to undo.
-	if alarmed && !Idle(*status) {
+	if targetHasAlarm && !Idle(*status) {
 		p.add("stay on "+rollback.From+", and dismiss the rollback", "unstage")
 	}
 }

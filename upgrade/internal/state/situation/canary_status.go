@@ -34,7 +34,7 @@ func (m *moment) canaryFindings() []Finding {
 		})
 	}
 
-	// The current verdict gets at most one finding.
+	// The analysis in the status gets at most one finding. Held means that its alarm has paused the run.
 	switch {
 	case Held(status) && IsRollback(m.Run):
 		add(Critical, canary.Degraded, "An alarm has paused the rollback", canary.Alarm+". "+explainHold(status))
@@ -52,7 +52,7 @@ func (m *moment) canaryFindings() []Finding {
 			"Too few members are affected for an alarm, or it was overruled")
 	}
 
-	// An earlier alarm still matters while its version runs.
+	// The canary alarm of an earlier release still matters while that release runs.
 	for _, alarm := range Alarms(status) {
 		reportedAbove := canary.Alarm != "" && alarm.Version == evidence.Version
 		if alarm.Source == AlarmCanary && !reportedAbove {

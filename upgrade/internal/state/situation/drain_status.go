@@ -141,11 +141,12 @@ func (p *plan) whileReserved() {
 		p.add("check the log of " + names(othersDown) + "; if it has exited, fix the cause and start it")
 	}
 
-	// The steps below mention cancel only in their text, not as a command. Operators run a command after the manual
-	// steps, and a cancellation after a reboot would let a second member stop.
 	waitsForReboot := slices.ContainsFunc(p.Members, func(m api.StatusMember) bool {
 		return m.ID == holder && m.NotServing == reasons.Drained
 	})
+
+	// Mention cancel only in a step's text, never as its command. Operators run the suggested command after the manual
+	// steps, and a cancellation after a reboot would let a second member stop.
 	switch {
 	case waitsForReboot && len(othersDown) > 0:
 		p.add("do not stop " + holder + " meanwhile; if its reboot is called off, return it to service with cancel")

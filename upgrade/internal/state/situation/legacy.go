@@ -147,14 +147,15 @@ func MayRestoreRejected(s *api.Status) bool {
 		if target == s.Run.To {
 			return false // it repeats the last rollback
 		}
-		// An older target was rejected only if the last rollback has left it. Any other target may have been.
+		// The release that the last rollback has left was rejected. So may any other be, unless it is older than a
+		// running version.
 		return target == s.Run.From || compareWithRunning(s, target) >= 0
 	}
 
 	if Undoes(s) && target == s.Run.From {
 		return false // it undoes the last upgrade
 	}
-	return compareWithRunning(s, target) > 0
+	return compareWithRunning(s, target) > 0 // the target is newer than the running versions
 }
 
 // compareWithRunning returns -1 if target is older than any of the running versions. Otherwise it returns 1 if target

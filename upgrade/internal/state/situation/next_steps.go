@@ -210,7 +210,7 @@ func describeRollback(s *api.Status) string {
 		text = "roll back to " + target
 	}
 
-	// A fleet skips these members without a --forget flag, so name them in the text.
+	// A fleet skips the members that cannot roll back. No --forget flag in the command names them, so the text does.
 	if unable := rollbackOf(s).Cannot; s.Fleet != nil && len(unable) > 0 {
 		return text + "; " + names(unable) + " may not keep it"
 	}

@@ -210,18 +210,19 @@ func afterMissingBinary(s *api.Status, refusal *api.Refusal, excluded []string) 
 	rollback := rollbackOf(s)
 
 	// If a single member has refused, the others may be able to roll back without it.
-	unable := append([]string{refusal.Member}, excluded...)
-	othersRemain := slices.ContainsFunc(rollback.Members, func(id string) bool { return !slices.Contains(unable, id) })
+	leftOut := append([]string{refusal.Member}, excluded...)
+	othersRemain := slices.ContainsFunc(rollback.Members, func(id string) bool { return !slices.Contains(leftOut, id) })
 	if refusal.Member != "" && othersRemain {
-		unable = append(unable, rollback.Cannot...)
-		slices.Sort(unable)
-		unable = slices.Compact(unable)
+		// Also leave out the members that the status already lists as unable to roll back.
+		leftOut = append(leftOut, rollback.Cannot...)
+		slices.Sort(leftOut)
+		leftOut = slices.Compact(leftOut)
 
-		// Build the command from a copy of the status in which these members cannot roll back. Setting Further makes
-		// RollbackCommand name the target with --to.
-		without := *s
-		without.Rollback = &api.StatusRollback{To: rollback.To, Members: rollback.Members, Cannot: unable, Further: true}
-		return step("roll back without "+names(unable), RollbackCommand(&without)...)
+		// RollbackCommand reads its flags from a status, so give it a copy: Cannot supplies the members to exclude, and
+		// Further makes it name the target with --to.
+		draft := *s
+		draft.Rollback = &api.StatusRollback{To: rollback.To, Members: rollback.Members, Cannot: leftOut, Further: true}
+		return step("roll back without "+names(leftOut), RollbackCommand(&draft)...)
 	}
 
 	// A fleet can also roll back from an archive.

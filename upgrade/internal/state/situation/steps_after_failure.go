@@ -95,6 +95,9 @@ func (p *plan) replaceRelease(ways Recovery) {
 
 	if releaseIsBad || !archiveUsable {
 		text := "install a fixed release"
+
+		// After a failed rollback, its target can also be installed as an upgrade. That is offered only if a new
+		// release is the sole recovery, and the failure was not about unreadable data.
 		oldVersionWouldWork := ways == NewRelease && value(run.Reason) != reasons.DataNotReadable
 		if IsRollback(run) && oldVersionWouldWork {
 			text += ", or the old one repacked with a higher --counter"

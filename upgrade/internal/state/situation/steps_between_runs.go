@@ -133,7 +133,8 @@ func (p *plan) atRest() {
 	case mixedVersions, p.anyMemberWith(Drifted), len(p.notServing(reasons.Outdated)) > 0:
 		p.add("install the release that should run everywhere", p.installCommand()...)
 	default:
-		// Ask first: any step makes commitAdvisable false, but that of unblockFeed is no reason against a commit.
+		// Nothing is urgent. A commit is advisable only while the plan has no other step. The fix for a blocked feed
+		// should not count as such a step, so decide about the commit before adding that fix.
 		suggestCommit := p.commitAdvisable()
 		p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
 		if suggestCommit {

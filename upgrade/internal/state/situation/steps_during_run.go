@@ -80,13 +80,16 @@ func (p *plan) continueOrWatchRun() {
 func (p *plan) replaceOrStopRun() {
 	status := &p.Status
 
+	// The retry excludes the members that are down and block the run, and repeats the exclusion of any that are still
+	// down from before.
 	down := p.awaitedDown()
 	retry := append([]string{"retry"}, exclusionFlags(status, down)...)
 	if len(down) > 0 && p.Fleet == nil {
 		p.add("continue without "+names(down)+", if permanently lost", retry...)
 	}
-	// retry also repeats the exclusion of members that are still down, so it may exclude some although down is empty.
-	// Only a retry that excludes a member can replace a run in progress.
+
+	// With the quorum at risk, offer the retry even if it only repeats earlier exclusions. It must exclude some member,
+	// because no other retry can replace a run in progress.
 	excludesMember := slices.Contains(retry, "--forget")
 	if len(down) == 0 && waitsFor(status, reasons.QuorumAtRisk) && excludesMember {
 		p.add("continue", retry...)
