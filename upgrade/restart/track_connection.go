@@ -112,7 +112,7 @@ func (t *tracker) markClosed() {
 			t.s.hijacked.Delete(t.raw.LocalAddr())
 		}
 
-		// Count a client that left because a drain asked it to; see Report.Retired.
+		// Count a client that left because a drain asked it to, except on a hijacked connection; see Report.Retired.
 		if t.askedToClose.Load() && http.ConnState(t.state.Load()) != http.StateHijacked {
 			t.s.retired.Add(1)
 		}
@@ -133,9 +133,8 @@ func (t *tracker) afterClose(f func()) {
 	f()
 }
 
-// read implements Read for a tracked connection, and notes the client's activity. A drain may interrupt the read to
-// freeze the connection, so that no request starts just before a restart. If the connection is still idle, read then
-// blocks until the drain releases it or it is closed.
+// read implements Read for a tracked connection, and notes the client's activity. It also blocks while a drain holds
+// the connection, so that no request starts just before a restart.
 func (t *tracker) read(p []byte) (int, error) {
 	if http.ConnState(t.state.Load()) == http.StateNew {
 		t.resetSilence() // the client had to wait while the server did its part of a handshake
@@ -159,11 +158,13 @@ func (t *tracker) read(p []byte) (int, error) {
 			return n, err
 		}
 
-		// The read has timed out. Unless a drain has interrupted it, the deadline is the server's own.
+		// The read has timed out. Without a hold, the deadline was the server's own, and the server gets the error.
 		hold := t.currentHold()
 		if hold == nil {
 			return n, err
 		}
+
+		// A drain has interrupted the read to hold the connection. Wait until it is released, and then read again.
 		if err := t.waitOutHold(hold); err != nil {
 			return 0, err
 		}

@@ -116,9 +116,8 @@ func (t *tracker) isTransfer(q *request, now int64) bool {
 	return !q.poll && q.kind != eventStream && t.advances(q, now)
 }
 
-// awaitedTransfers returns the transfers for which the engine should wait, oldest first. These are the ones that began
-// before a point in time, the horizon, which this function also maintains: otherwise new transfers could prolong the
-// wait forever.
+// awaitedTransfers returns the transfers for which the engine should wait, oldest first. It also maintains the horizon,
+// a point in time: transfers that begin after it are not awaited, or else they could prolong the wait forever.
 func (s *Sockets) awaitedTransfers() []transfer {
 	// Leave out the transfers that the application may end when a drain begins.
 	list := slices.DeleteFunc(s.listTransfers(), func(t transfer) bool { return t.mayEnd })
@@ -130,8 +129,8 @@ func (s *Sockets) awaitedTransfers() []transfer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	// The first transfer sets the horizon. It keeps moving while any transfer is too long for a drain, because those
-	// beside that one may turn out to be as long.
+	// Set the horizon to now if there is none yet. Move it to now while any transfer is too long for a drain, because
+	// the others in progress may turn out to be as long. In both cases, all current transfers are awaited.
 	tooLong := slices.ContainsFunc(list, func(t transfer) bool { return t.outlasts(s.c.DrainBound) })
 	if tooLong || w.horizon.IsZero() {
 		w.horizon = time.Now()
@@ -141,8 +140,8 @@ func (s *Sockets) awaitedTransfers() []transfer {
 	sinceHorizon := time.Since(w.horizon)
 	beganAfterHorizon := func(t transfer) bool { return t.Age < sinceHorizon }
 
-	// If transfers overlap, the drain has to wait for one in any case. An application that has raised DrainBound
-	// accepts that pause, so do not wait beforehand too, which could take as long again.
+	// If a newer transfer overlaps the older ones, the drain has to wait for a transfer in any case. An application
+	// that has raised DrainBound accepts that pause, so await nothing beforehand, which could take as long again.
 	if s.c.DrainBound > DefaultDrainBound && slices.ContainsFunc(list, beganAfterHorizon) {
 		return nil
 	}
@@ -197,28 +196,28 @@ func (s *Sockets) hopelessTransfers() error {
 	return e
 }
 
-// noteReactions marks the requests that the application has not ended although Draining is closed. overdue means that
-// the drain's time is up.
+// noteReactions sets ignoresDrain on the requests that the application keeps running although it was told of the drain.
+// overdue means that the drain's time is up.
 func (s *Sockets) noteReactions(overdue bool) {
-	notifiedAt := s.long.notifiedAt.Load()
+	notifiedAt := s.long.notifiedAt.Load() // when Draining was closed
 	hadTimeToReact := s.now()-notifiedAt >= int64(reactionTime)
 
 	for _, t := range s.connections() {
 		t.mu.Lock()
 		for q := t.reqs; q != nil; q = q.next {
 			// The handler of an endless stream may check Draining only between two writes, and would miss it if the
-			// drain were undone early. So it ignores the drain only if it still moves data reactionTime after its first
-			// move in this drain.
+			// drain were undone early. So measure reactionTime from the first time it moves data in this drain.
 			movedAt := q.movedAt.Load()
 			if q.firstMoveInDrain < notifiedAt { // no move has been seen in this drain yet
 				q.firstMoveInDrain = movedAt
 			}
 			keepsMoving := movedAt-q.firstMoveInDrain >= int64(reactionTime)
 
-			// A download needs no such proof. It may be one long write, and a mistaken wait for it ends when it does.
-			downloadContinues := q.finite() && hadTimeToReact
+			// A finite transfer, such as a download, may be one long write, so it need not be seen moving. If it is
+			// marked by mistake, the wait for it still ends when the transfer does.
+			transferContinues := q.finite() && hadTimeToReact
 
-			if overdue || keepsMoving || downloadContinues {
+			if overdue || keepsMoving || transferContinues {
 				q.ignoresDrain = true
 			}
 		}

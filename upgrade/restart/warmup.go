@@ -23,6 +23,7 @@ const parentSilence = 5 * time.Second
 // serving until Ready. It returns a channel that is closed once that process is unfit to serve, or nil if no process
 // has offered to serve.
 func (s *Sockets) deferAccepting() (mustAccept <-chan struct{}) {
+	// The old process, parent, offers to serve by setting KeepsServing. After Ready, that offer is of no use.
 	s.mu.Lock()
 	parent := s.parent
 	offered := parent != nil && s.last.KeepsServing && !s.ready

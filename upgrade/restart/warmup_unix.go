@@ -32,11 +32,13 @@ func (h *handOver) offersToServe() bool { return !h.released && h.hooks.Unfit !=
 
 // serveDuringWarmUp keeps serving until the successor, which has started, is ready.
 func (h *handOver) serveDuringWarmUp(ctx context.Context) error {
+	// Three helpers run until this function returns, which first cancels their context and then waits for them.
 	warmUp, end := context.WithCancel(ctx)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	defer end()
 
+	// Leave the operator's commands to the successor, h.child.
 	helpers.Go(func() { h.yieldCommands(warmUp) })
 	helpers.Go(func() { // heartbeats, so that the successor knows that this process still serves
 		for sleepContext(warmUp, parentSilence/10) == nil {

@@ -31,6 +31,7 @@ func (s *Sockets) warnings(ctx context.Context) (list []error) {
 }
 
 // trackingWarnings warns of supervisors that may lose track of the server in a hand-over, although Check passes.
+// trust is HandOverConfig.Trust, by which the application vouches for any supervisor other than systemd.
 func trackingWarnings(ctx context.Context, trust bool) []error {
 	found := gatherEvidence()
 	if found.startedBySystemd() {

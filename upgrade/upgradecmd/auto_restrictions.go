@@ -21,19 +21,19 @@ import (
 // loosenedRestrictions returns a phrase for each flag by which the policy next permits more than current.
 func (s *session) loosenedRestrictions(current, next api.FeedPolicy) []string {
 	var changes []string
-	from := restrictionsOf(current)
-	to := restrictionsOf(next)
-	for _, flag := range slices.Sorted(maps.Keys(from)) {
-		if !s.loosens(flag, from[flag], to[flag]) {
+	oldValues := restrictionsOf(current)
+	newValues := restrictionsOf(next)
+	for _, flag := range slices.Sorted(maps.Keys(oldValues)) {
+		if !s.loosens(flag, oldValues[flag], newValues[flag]) {
 			continue
 		}
 
-		old := term.Quote(from[flag])
-		hasNewValue := s.cmd.Flags().Changed(flag) && to[flag] != ""
+		old := term.Quote(oldValues[flag])
+		hasNewValue := s.cmd.Flags().Changed(flag) && newValues[flag] != ""
 		if hasNewValue {
-			changes = append(changes, "changes --"+flag+" from "+old+" to "+term.Quote(to[flag]))
+			changes = append(changes, "changes --"+flag+" from "+old+" to "+term.Quote(newValues[flag]))
 		} else {
-			// A boolean flag is named without its value.
+			// The flag falls back to its default. For a boolean flag, omit the old value "true".
 			changes = append(changes, strings.TrimSuffix("drops --"+flag+" "+old, ` "true"`))
 		}
 	}
@@ -52,7 +52,7 @@ func (s *session) loosenedRestrictions(current, next api.FeedPolicy) []string {
 // omitted ones. Two such maps are compared to warn if a new policy is less strict.
 func restrictionsOf(policy api.FeedPolicy) map[string]string {
 	minAge := policy.MinAge
-	if minAge == 0 && policy.Mode != api.AutoDownload {
+	if minAge == 0 && policy.Mode != api.AutoDownload { // the mode download has no delay by default
 		minAge = day
 	}
 	flags := map[string]string{
@@ -65,7 +65,8 @@ func restrictionsOf(policy api.FeedPolicy) map[string]string {
 		flags["wariness"] = fmt.Sprint(*policy.Wariness)
 	}
 
-	// Take the rollout's settings from its command line, such as "--waves 1,5 --fetch-by-wave".
+	// Take the rollout's settings from its command line, such as "--waves 1,5 --fetch-by-wave". The split yields an
+	// empty string before the first flag, which is dropped.
 	settings := strings.Split(" "+rollout.Flags(policy.Rollout), " --")[1:]
 	for _, setting := range settings {
 		flag, value, _ := strings.Cut(setting, " ")

@@ -42,7 +42,7 @@ func furtherLines(v term.View, s *api.Status) []string {
 // rollback is already in progress or finished, or --now finds no upgrade to undo.
 func (s *session) nothingToAsk(before *api.Status) bool {
 	run := before.Run
-	if run == nil || undoesHeldRollback(before) {
+	if run == nil || undoesHeldRollback(before) { // undoing a rollback that an alarm has paused is a change
 		return false
 	}
 	if !situation.IsRollback(run) {
@@ -51,20 +51,22 @@ func (s *session) nothingToAsk(before *api.Status) bool {
 
 	// The last run is a rollback.
 	if before.Status == string(tracking.Working) {
-		return true
+		return true // the request only repeats it
 	}
 	if before.Status != string(tracking.Finished) || run.CommittedAt != nil {
 		return false
 	}
 
-	// The rollback has finished, and is not committed. If an even older version is available, the command goes there
-	// only if --to names it.
+	// The rollback has finished, and is not committed. Further means that an even older version is available. The
+	// request still changes nothing if --to is omitted, or names the version that was restored.
 	if situation.Further(before) {
 		return s.runOptions.To == "" || s.runOptions.To == run.To
 	}
 	if before.Rollback == nil { // older library versions do not report who would roll back
 		return true
 	}
+
+	// Nothing changes if no member would roll back, and at least one runs the restored version.
 	noMemberWouldMove := len(before.Rollback.Members) == 0
 	return noMemberWouldMove && before.Versions[run.To] > 0
 }
@@ -96,13 +98,14 @@ func (s *session) checkTarget(before *api.Status) error {
 		return nil
 	}
 
+	// --to differs from the target. The cases that do not return lead to the refusal.
 	message := "a rollback goes to " + term.Clean(target) + ", not to " + term.Clean(wanted)
 	olderLibrary := before.Rollback == nil
 	switch {
 	case olderLibrary && target == "":
 		message = "the server does not report its rollback target"
 	case olderLibrary:
-		// The server does not know --to, so only this command can refuse.
+		// The server would ignore --to, so this command has to refuse.
 	case target == "":
 		return nil // the server has no target that --to could conflict with
 	case s.nothingToAsk(before):
@@ -124,6 +127,7 @@ func (s *session) requireNamedTarget(targets *api.StatusRollback) error {
 		return nil
 	}
 
+	// Forward means that the default target is newer than the running version.
 	if targets.Forward && s.runOptions.To == "" {
 		refusal := &api.Refusal{
 			Kind:   api.Conflict,
@@ -136,6 +140,8 @@ func (s *session) requireNamedTarget(targets *api.StatusRollback) error {
 		return &advised{Refusal: refusal, next: next, replacesRemedy: true}
 	}
 
+	// There may be no default target, but a kept version that is restored only if --to names it (ByName). If a member
+	// cannot roll back, that obstacle is reported elsewhere instead.
 	onlyByName := targets.To == "" && len(targets.ByName) > 0 && len(targets.Cannot) == 0
 	if onlyByName {
 		version := targets.ByName[0]
@@ -166,7 +172,7 @@ func (s *session) foreseenRefusal(before *api.Status) error {
 	}
 
 	if target.To == "" {
-		if len(target.Cannot) > 0 {
+		if len(target.Cannot) > 0 { // the members that cannot roll back
 			return refuse(reasons.DataNotReadable, "the data was migrated, so the previous version cannot read it")
 		}
 		return refuse(reasons.NoPrevious,
@@ -178,7 +184,7 @@ func (s *session) foreseenRefusal(before *api.Status) error {
 	}
 
 	if before.Fleet != nil {
-		return nil // the server skips members without the previous binary
+		return nil // in a fleet, a member without the previous binary does not block the rollback
 	}
 	return s.checkMembersCanRollBack(before)
 }

@@ -85,6 +85,7 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 			Remedy:  "start it with the URL or directory of a feed",
 		}
 	}
+	// Turning automatic installation off does not cancel an upgrade in progress, so warn of one.
 	if hasMode && policy.Mode != api.AutoInstall {
 		s.warnOfUpgrade(&status)
 	}
@@ -158,15 +159,19 @@ func policyFlags(cmd *cobra.Command, run rollout.Options) (api.FeedPolicy, error
 // a terminal.
 func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPolicy) error {
 	status, err := c.Status(ctx)
-	if isConnection(err) && downloadsReleases(next) { // turning automatic updates off is attempted even so
+	// An unreachable server ends the command, unless the new policy stops automatic downloads, which is worth a try.
+	if isConnection(err) && downloadsReleases(next) {
 		return err
 	}
 	if err != nil {
 		// A caller may have permission to set the policy, but not to read it.
 		s.warn("cannot read the current policy; its restrictions are replaced")
 	}
+
+	// There is nothing to confirm if the current policy is unknown, as after an error, or if it downloads nothing and
+	// so has no restrictions to lose.
 	if status.Feed == nil || !downloadsReleases(status.Feed.Policy) {
-		return nil // the current policy is unknown, or downloads nothing and so has no restrictions to lose
+		return nil
 	}
 
 	changes := s.loosenedRestrictions(status.Feed.Policy, next)

@@ -63,7 +63,7 @@ func requestReport[T any](ctx context.Context, s *session, args []string, doing 
 		if err != nil {
 			return report, "", err
 		}
-		opts.Probe = true
+		opts.Probe = true // the staged archive is used, so its binary can be started to query its version
 	} else {
 		var upload *archiveFile
 		upload, c, _, err = s.openUpload(ctx, args[0])
@@ -115,12 +115,13 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	s.onInterrupt("Nothing was changed.")
 	s.reporter.Doing("checking")
 
-	opts := s.runOptions.ForCheck() // a server that does not support the rollout refuses it before the upload
+	// The options include the rollout settings, so that a server that does not support them refuses before the upload.
+	opts := s.runOptions.ForCheck()
 	if file == nil {
-		opts.Probe = true
+		opts.Probe = true // start the staged binary briefly, to query its version
 	} else {
 		opts.Head = &file.Head
-		opts.Replace = file.replaces
+		opts.Replace = file.replaces // the run of another staged archive, or ""
 	}
 	report, err := c.Check(ctx, opts)
 	if err != nil {
@@ -128,7 +129,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	}
 
 	if opts.Replace != "" && hasFailed(report.Checks, api.CheckIdle) {
-		// The other run has started meanwhile, or the server is too old to replace an archive.
+		// The staged archive cannot be replaced: its run has started meanwhile, or the server is too old to do that.
 		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	if !report.Ready {

@@ -55,7 +55,7 @@ func runDrain(ctx context.Context, s *session, args []string) error {
 	if len(args) == 1 {
 		opt.Member = args[0]
 	}
-	// Follows names the restart that had ended before this command. The failure of any other one refuses the request.
+	// The failure of a restart refuses the drain. Follows exempts one that had already ended before this command began.
 	if last := before.RollingRestart; last != nil && !last.InProgress() {
 		opt.Follows = last.ID
 	}
@@ -97,23 +97,23 @@ type drain struct {
 	unsure  bool   // a request got no answer, and so may have made the reservation
 }
 
-// request asks once whether the member may be stopped. It records in d whether the request went unanswered, and why the
-// drain is still pending.
+// request asks the server once whether the member may be stopped, and returns nil if it may.
 func (d *drain) request(ctx context.Context) error {
 	err := d.c.Drain(ctx, d.opt)
 	unanswered := isConnection(err) || ctx.Err() != nil
 	if err != nil && unanswered {
-		d.unsure = true
+		d.unsure = true // the server may have made the reservation all the same
 	}
 
-	// The rest applies only if the drain is pending for a new reason.
+	// If the drain is still pending, record the cause of the wait in d.waitFor, unless that cause is unchanged.
 	refusal := asRefusal(err)
 	if refusal == nil || refusal.Reason != reasons.DrainPending || refusal.Message == d.waitFor {
 		return err
 	}
 	d.waitFor = refusal.Message
 
-	// Repeat the warnings: a run may have ended while the command waited, and its release is then under observation.
+	// If the new cause concerns the member to drain, check for warnings again. A run may have ended while the command
+	// waited, and its release is then under observation.
 	if refusal.Member == d.opt.Member {
 		if now, err := d.c.Status(ctx); err == nil {
 			d.warn(&now)
@@ -158,8 +158,9 @@ func drainWarnings(s *api.Status, member string) (texts []string) {
 
 // abandon withdraws the drain of a command that has not succeeded, and sets the message that describes what remains.
 func (d *drain) abandon(ctx context.Context) {
-	if ctx.Err() == nil && !d.unsure { // the server has refused, so it has no drain of this command
-		return
+	// If the command was not interrupted and every request got an answer, the server has refused the drain.
+	if ctx.Err() == nil && !d.unsure {
+		return // there is nothing to withdraw
 	}
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)

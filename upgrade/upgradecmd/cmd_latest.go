@@ -149,11 +149,14 @@ type downloadFollower struct {
 // observe reports whether the wait for the download is over in now, and otherwise shows its progress. It returns an
 // error if the download has failed or was superseded.
 func (f *downloadFollower) observe(now *api.Status) (done bool, err error) {
+	// The wait is over once the wanted archive is staged, or its upgrade has started.
 	runHasArchive := now.Run != nil && now.Run.Archive == f.wanted.Digest && !situation.Idle(*now)
 	stagedOrStarted := now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)
 	if runHasArchive && stagedOrStarted {
 		return true, nil
 	}
+
+	// Otherwise, judge by the download that the servers report.
 	if now.Feed == nil || now.Feed.Download == nil {
 		return false, nil
 	}
@@ -164,7 +167,7 @@ func (f *downloadFollower) observe(now *api.Status) (done bool, err error) {
 		return false, downloadSuperseded(f.wanted.Version)
 	case current.Failed != nil:
 		return false, api.RefuseFeed(current.Failed)
-	case runHasArchive && current.Run == now.Run.ID:
+	case runHasArchive && current.Run == now.Run.ID: // the download has produced this run, whatever its state is now
 		return true, nil
 	}
 	return false, f.noteUnfinished(current)

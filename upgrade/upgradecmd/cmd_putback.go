@@ -79,8 +79,8 @@ func (s *session) doPutBack(ctx context.Context, plan *putback.Plan) error {
 
 	s.onInterrupt("Whether "+term.Clean(plan.To)+" was restored is not known.", "Repeat the command to finish.")
 	s.reporter.Doing("ending " + term.Clean(plan.From))
-	if plan.Server != 0 {
-		// Ignore hangups, which must not leave the server suspended.
+	if plan.Server != 0 { // the PID of a running server, which plan.Do has to stop
+		// Ignore hangups, which would otherwise end this command and could leave that server suspended.
 		hangUps := make(chan os.Signal, 1)
 		signal.Notify(hangUps, syscall.SIGHUP)
 		defer signal.Stop(hangUps)
@@ -100,7 +100,7 @@ func (s *session) doPutBack(ctx context.Context, plan *putback.Plan) error {
 	switch {
 	case outcome.Refused != "":
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New(plan.To + " does not start: " + outcome.Refused)}
-	case outcome.Server == 0:
+	case outcome.Server == 0: // no process of the restored binary was seen
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New("the server has not been started")}
 	case !answers:
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New("the server does not answer")}
@@ -267,7 +267,7 @@ func (s *session) confirmPutBack(ctx context.Context, plan *putback.Plan) error 
 	if plan.DataOnly {
 		action = "restore the copy of the data"
 	}
-	required := "confirmation is required to " + action
+	required := "confirmation is required to " + action // the error message if there is neither a terminal nor --yes
 	paragraphs := []string{putBackEffect(plan) + " " + starterText(plan)}
 
 	if plan.Copy != nil {
@@ -277,6 +277,7 @@ func (s *session) confirmPutBack(ctx context.Context, plan *putback.Plan) error 
 		s.printIfUnprompted(text)
 	}
 
+	// Warn of the quorum if the binary has passed its trial (Accepted), or if only the data is restored.
 	mayCostQuorum := plan.Accepted || plan.DataOnly
 	if mayCostQuorum && s.inCluster(plan) {
 		const warning = "warning: this server is a member of a cluster, and put-back does not check quorum. " +
@@ -320,13 +321,15 @@ func putBackEffect(plan *putback.Plan) string {
 // startedText describes whether the previous binary is running after a local rollback, and which process started it.
 func startedText(p *putback.Plan, out putback.Outcome) string {
 	to := term.Clean(p.To)
+
+	// out.Server is the PID of the restored server, or 0 if no process was seen.
 	if out.Server == 0 && out.Refused != "" {
 		return to + ", which has exited"
 	}
 	if out.Server == 0 {
 		text := to + ", but it is not running yet; start the server"
 		switch {
-		case p.Name != "":
+		case p.Name != "": // the name of the supervisor
 			text += " by " + term.Clean(p.Name)
 		case len(p.Args()) > 0:
 			text += " as it was:  " + term.Clean(shellquote.Join(p.Args()...))
@@ -343,7 +346,7 @@ func startedText(p *putback.Plan, out putback.Outcome) string {
 		}
 	case putback.Watchdog:
 		who = "the watchdog has started it"
-	case putback.Parent:
+	case putback.Parent: // the old process of a hand-over
 		who = "it never stopped"
 	case putback.Command:
 		who = "this command has started it"

@@ -136,16 +136,17 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 		}
 	}
 
-	initial := *now
+	watched := *now
 	lostAt := time.Now()
-	for event, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &initial}) {
+	for event, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &watched}) {
 		if refusal := asRefusal(err); refusal != nil && refusal.Reason == httpapi.ReasonRunReplaced {
 			return s.replacedRestart(ctx, c, now, refusal)
 		}
 		if err != nil {
 			return err
 		}
-		if restart := event.Status.RollingRestart; restart != nil && restart.ID == initial.RollingRestart.ID {
+		// Keep *now on the restart that is being watched, and ignore a status that shows another one.
+		if restart := event.Status.RollingRestart; restart != nil && restart.ID == watched.RollingRestart.ID {
 			*now = *event.Status
 		}
 
@@ -186,6 +187,7 @@ func (s *session) checkRestartOutage(last *api.Status, lostAt time.Time, cause e
 		return nil
 	}
 
+	// Blame the member whose turn it is to restart or, between turns, the member that last responded.
 	turn := last.RollingRestart.Turn
 	if turn == nil {
 		turn = &tracking.Turn{Member: last.ObservedBy}
@@ -197,7 +199,7 @@ func (s *session) checkRestartOutage(last *api.Status, lostAt time.Time, cause e
 		return nil // the member still has time to become healthy
 	}
 	if s.liveness.sawExit() {
-		return nil // a local server has exited, so the liveness check decides, which is more exact
+		return nil // the server on this machine has exited, so the more exact liveness check decides when to give up
 	}
 	return &advised{Refusal: refusal, next: s.tree.hint(s.cmd, "status")}
 }

@@ -126,11 +126,12 @@ func (s *session) confirmedTarget(ctx context.Context, c client, before *api.Sta
 }
 
 // describeRollback returns a description of the rollback that has just started. before is the status from before the
-// request. previous is a copy of the run in before, whose ID is already replaced by the rollback's. previousID is the
-// original ID of that run, or nil if there was no run.
-func describeRollback(previous *api.StatusRun, previousID *string, before *api.Status,
+// request. template is a copy of the previous run, but has the rollback's ID. previousID is the ID of the previous run,
+// or nil if there was none.
+func describeRollback(template *api.StatusRun, previousID *string, before *api.Status,
 	preview rollbackPreview) api.StatusRun {
-	rollback := api.StatusRun{ID: previous.ID, Kind: tracking.KindRollback, From: previous.To, To: previous.From}
+	// By default, the rollback reverses the previous run. The preview is better if the server has reported the target.
+	rollback := api.StatusRun{ID: template.ID, Kind: tracking.KindRollback, From: template.To, To: template.From}
 	if before.Rollback != nil && len(preview.moves) > 0 {
 		rollback.From = preview.moves[0].from
 		rollback.To = preview.to
@@ -140,7 +141,7 @@ func describeRollback(previous *api.StatusRun, previousID *string, before *api.S
 	switch {
 	case situation.Idle(*before):
 		// The previous run was removed, and may never have started.
-	case previous.RetryOf != nil:
+	case template.RetryOf != nil:
 		// The previous run is a retry, and a rollback refers to the first attempt instead.
 	case before.Rollback != nil && !situation.Undoes(before):
 		// The previous run has not started, or no member runs its version.

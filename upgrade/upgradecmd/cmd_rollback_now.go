@@ -92,7 +92,8 @@ func (s *session) reportNothingToRollBack(before api.Status) error {
 // confirmRollbackNow asks the operator to confirm "rollback --now", which cancels the upgrade in progress and then
 // reverts the members that were already upgraded.
 func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.Status) error {
-	if err := s.foreseenRefusal(before); err != nil && !s.yes { // with --yes, the server refuses
+	// Do not prompt for a rollback that is bound to fail. With --yes there is no prompt, so the server gets to refuse.
+	if err := s.foreseenRefusal(before); err != nil && !s.yes {
 		return err
 	}
 	s.warnOfTarget(before)
@@ -103,6 +104,7 @@ func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.
 	if situation.Single(before) {
 		effect = "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
 	} else {
+		// The rollback inherits the waves and limits of the upgrade, except where flags override them.
 		settings := rollout.Resolve(s.runOptions.Rollout, situation.Rollout(before))
 		pace := cmp.Or(screen.WithFlags(settings), ", one at a time")
 		effect = "The upgrade is cancelled once the restarts in progress finish. Then the members on " +

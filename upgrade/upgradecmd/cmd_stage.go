@@ -76,12 +76,12 @@ func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, cl
 		before    api.Status
 		serverErr error
 	)
-	// openArchive calls admit before it reads the file, to apply the server's size limit. admit therefore also connects,
-	// and sets the variables above. It only records serverErr, so an unreachable server does not stop the reading.
+	// admit applies the server's size limit, so it has to connect, which sets the variables above. It records a failure
+	// in serverErr instead of returning it, so that the file is still read if the server is unreachable.
 	admit := func(size int64) error {
 		if c == nil {
 			c, before, serverErr = s.begin(ctx, nil, "")
-		} else { // the second call, after a download, reuses the client to avoid another login
+		} else { // openArchive calls admit again after a download; reuse the client, to avoid another login
 			before, serverErr = c.Status(ctx)
 		}
 		return checkSize(size, &before)
@@ -90,13 +90,14 @@ func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, cl
 	opened, fileErr := s.openArchive(ctx, name, admit)
 	file := &archiveFile{Archive: opened, name: name}
 	if fileErr != nil {
-		// An invalid file takes precedence over an unreachable server, unless the command was interrupted.
+		// If the command was interrupted, report the server's error. Otherwise the invalid file takes precedence.
 		if serverErr != nil && ctx.Err() != nil {
 			return file, c, before, serverErr
 		}
 		return file, c, before, fileErr
 	}
 
+	// The file is valid. If the server has responded, wait for the end of any rolling restart.
 	if serverErr == nil {
 		before, serverErr = s.awaitRestart(ctx, c, before)
 	}
@@ -118,7 +119,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	server := cmp.Or(term.Clean(before.ObservedBy), "the server")
 	began := time.Now()
 
-	// The body cancels the request if the upload stalls.
+	// The request body calls cancel if the upload stalls.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	showProgress := func(sent int64) { s.reporter.Sending(sent, file.Size, server) }
@@ -134,9 +135,10 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 		FetchByWave: s.runOptions.Rollout.FetchByWave,
 	})
 	if err != nil {
-		if cause := context.Cause(ctx); isStall(cause) {
+		if cause := context.Cause(ctx); isStall(cause) { // the body has cancelled the request
 			return staged, cause
 		}
+		// After an interruption, the server may still stage an archive that it has received in full.
 		if ctx.Err() != nil && body.sentAll() {
 			s.explainInterruptedUpload(ctx, c, file)
 		}

@@ -90,8 +90,8 @@ func checkNotCancelling(status *api.Status) error {
 	return nil
 }
 
-// reportExistingRun prints that nothing was started if the run was already finished or in progress, and reports whether
-// it was.
+// reportExistingRun reports whether the run in before had already finished or was in progress. If so, it prints that
+// nothing was started.
 func (s *session) reportExistingRun(before *api.Status) bool {
 	run := before.Run
 	if run == nil {
@@ -151,7 +151,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		return s.startStaged(ctx, c, before)
 	}
 
-	// Starting a failed run retries it. A finished one stays as it is, so there is nothing to watch.
+	// A request to start an ended run retries it if it has failed, and changes nothing if it has finished.
 	if situation.Ended(&before) {
 		if err := s.requestStart(ctx, c, &before); err != nil {
 			return err
@@ -159,11 +159,11 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		if before.Status == string(tracking.Finished) {
 			s.reportExistingRun(&before)
 			s.setFinalStatus(before)
-			return alarmError(&before)
+			return alarmError(&before) // there is nothing to watch; nil unless the release is unhealthy
 		}
 	}
 
-	// No archive is ready to start, so let the server decide. A failed run also gets here, and repeats its request.
+	// The run is neither staged nor finished, so let the server decide. For a failed run, this is the second request.
 	if err := s.requestStart(ctx, c, &before); err != nil {
 		return err
 	}
@@ -178,7 +178,8 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 func (s *session) startStaged(ctx context.Context, c client, before api.Status) error {
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
 
-	// Start only once the watch is connected, so that it misses no event.
+	// The watch calls w.act once it is connected, so that it misses no event of the start. After a connection failure,
+	// it calls w.act again with a new status.
 	w.act = func(ctx context.Context, now api.Status) error {
 		var err error
 		if now.Status == string(tracking.Staged) {
@@ -191,7 +192,7 @@ func (s *session) startStaged(ctx context.Context, c client, before api.Status) 
 		}
 
 		s.onInterrupt("The upgrade continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
-		w.acted = s.reportStarted
+		w.acted = s.reportStarted // the watch calls this at its next event
 		return nil
 	}
 	return w.toEnd(ctx)

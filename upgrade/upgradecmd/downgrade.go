@@ -44,20 +44,21 @@ func (s *session) confirmStaged(ctx context.Context, c client) error {
 		return nil
 	}
 
-	newer := slices.IndexFunc(now.Members, func(m api.StatusMember) bool {
+	// Find a member whose version is newer than the staged one, run.To.
+	newerMember := slices.IndexFunc(now.Members, func(m api.StatusMember) bool {
 		order, ok := version.Compare(run.To, m.Version)
 		return ok && order < 0
 	})
-	if newer < 0 {
+	if newerMember < 0 {
 		return nil
 	}
 
-	older := fmt.Sprintf("%s is older than %s, which runs.", run.To, now.Members[newer].Version)
+	warning := fmt.Sprintf("%s is older than %s, which runs.", run.To, now.Members[newerMember].Version)
 	if s.yes || !s.interactive() {
-		s.printText(func(term.View) []string { return []string{"warning: " + term.Clean(older)} })
+		s.printText(func(term.View) []string { return []string{"warning: " + term.Clean(warning)} })
 		return nil
 	}
-	return s.confirmDowngrade(ctx, older)
+	return s.confirmDowngrade(ctx, warning)
 }
 
 // confirmDowngrade asks the operator to confirm installing an older release. older is a sentence that compares the

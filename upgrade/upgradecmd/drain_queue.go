@@ -27,9 +27,10 @@ func (s *session) patience(limit time.Duration) time.Duration {
 	return limit
 }
 
-// repeatWhile calls request until it is no longer refused with reason, and prints each new cause of the wait.
+// repeatWhile repeats request while the server refuses it with reason, is busy, or is briefly unreachable. It prints
+// each new cause of the wait, and returns the result of the last request.
 func (s *session) repeatWhile(ctx context.Context, reason string, request func(context.Context) error) error {
-	// Every member may be waiting, so the pause grows with their number.
+	// Every member may be running this loop, so the pause grows with s.size, the number of members.
 	pause := time.Duration(s.size.Load()) * 20 * time.Millisecond
 	pause = min(max(pause, 250*time.Millisecond), 10*time.Second)
 
@@ -38,7 +39,7 @@ func (s *session) repeatWhile(ctx context.Context, reason string, request func(c
 	for {
 		err := request(ctx)
 		refusal := asRefusal(err)
-		if refusal == nil || ctx.Err() != nil {
+		if refusal == nil || ctx.Err() != nil { // success, an error that is no refusal, or an interruption
 			return err
 		}
 
@@ -46,7 +47,8 @@ func (s *session) repeatWhile(ctx context.Context, reason string, request func(c
 		case refusal.Reason == reason, refusal.Kind == api.Busy:
 			answeredAt = time.Now()
 		case isConnection(err):
-			// The member may be restarting, so tolerate an outage for a while.
+			// The client reports an unreachable server as a refusal too. The member may be restarting, so tolerate
+			// that for a while.
 			if time.Since(answeredAt) >= s.patience(unreachableLimit) {
 				return err
 			}

@@ -41,7 +41,8 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 		return withDefaultRemedy(s.advise(err, &before), next.defaultRemedy)
 	}
 
-	// The server may return the previous run, if another caller was first or a response was lost.
+	// The server may return the ID of the previous run, if another caller was first or a response was lost. If that run
+	// is in progress or has finished, or if --now is set, nothing new has started.
 	if before.Run != nil && before.Run.ID == id {
 		s.reportExcluded(ctx, c, next.excluded)
 		if situation.Working(&before) || situation.Finished(&before) {
@@ -52,7 +53,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 		}
 	}
 
-	run := next.newRun(id, before.Run)
+	run := next.newRun(id, before.Run) // a description derived from the previous run
 	if flagBool(s.cmd, "watch") {
 		return s.watchFollowUp(ctx, c, before, run, next.moves)
 	}
@@ -119,8 +120,9 @@ func (s *session) joinExistingRun(ctx context.Context, c client, before api.Stat
 		return w.toEnd(ctx)
 	}
 
+	// From here on, either the run has finished or --watch is not set.
 	s.reportExistingRun(&before)
-	if situation.Further(&before) {
+	if situation.Further(&before) { // a rollback has finished, and members keep an even older version
 		s.printText(func(v term.View) []string { return furtherLines(v, &before) })
 	}
 	if !watches || !situation.IsRollback(before.Run) {

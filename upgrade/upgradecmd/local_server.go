@@ -99,13 +99,12 @@ func (c *livenessCheck) find(status *api.Status) localServer {
 
 // awaitDown polls server, and returns true once it is down for good: for limits.ServerDownAfter, it has had no process,
 // and no supervisor or script (restarter) that may start one. It returns false if the command ends first.
-//
-// The durations add up polls rather than elapsed time, because a suspended command has observed nothing.
 func (c *livenessCheck) awaitDown(server localServer) bool {
+	// These durations add up polls rather than elapsed time, because a suspended command has observed nothing.
 	var withoutProcess, withoutRestarter time.Duration
-	explained := false
+	explained := false // the operator has been told which restarter the command waits for
 	for wait.For(c.ctx, livenessPoll) == nil {
-		// A response proves that there is a process, even if it cannot be found.
+		// A response since the last poll proves that there is a process, even if it cannot be found.
 		responded := c.responded.Swap(false)
 		if responded {
 			c.exited.Store(false)
@@ -116,10 +115,12 @@ func (c *livenessCheck) awaitDown(server localServer) bool {
 			withoutRestarter = 0
 			continue
 		}
+
+		// The server has no process.
 		c.exited.Store(true)
 		withoutProcess += livenessPoll
 
-		// The polls miss short-lived processes, so the time starts again while anything may still restart the server.
+		// Count only the time without a restarter, because the polls may miss a short-lived process that one starts.
 		restarter := server.Restarter(c.ctx)
 		if restarter == "" {
 			withoutRestarter += livenessPoll

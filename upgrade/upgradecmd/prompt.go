@@ -39,7 +39,7 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 	}
 
 	s.reporter.Doing("")
-	if !s.interactive() {
+	if !s.interactive() { // nobody can answer, so suggest the command with --yes
 		return usagef("%s\n%s:  %s", c.required, c.withYesIntro, cmp.Or(c.withYes, s.withYes()))
 	}
 
@@ -53,7 +53,8 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 		return err
 	}
 
-	if len(c.accepted) == 0 { // a yes-or-no question, where case does not matter
+	// Without a list of accepted answers, this is a yes-or-no question, and case does not matter.
+	if len(c.accepted) == 0 {
 		c.accepted = []string{"y", "yes"}
 		c.mismatch = "is not y"
 		answer = strings.ToLower(answer)
@@ -131,7 +132,8 @@ func (s *session) askSecret(ctx context.Context, question string) (string, error
 	}
 	var readReturned atomic.Bool
 	defer func() {
-		// After an early interruption, ReadPassword may not have turned the echo off yet, and would undo the Restore.
+		// After an early interruption, ReadPassword may not have turned the echo off yet. Wait until it has, or else it
+		// would do so after the Restore.
 		awaitEchoOff(fd, before, &readReturned)
 		_ = xterm.Restore(fd, before)
 		_, _ = io.WriteString(s.err, "\n")
@@ -156,16 +158,16 @@ func awaitEchoOff(fd int, before *xterm.State, readReturned *atomic.Bool) {
 	}
 }
 
-// read calls the blocking function read, and returns early if ctx is done. The abandoned call then lasts until the
-// process exits.
-func (s *session) read(ctx context.Context, read func() (string, error)) (string, error) {
+// read calls readLine, which blocks, and returns early if ctx is done. The abandoned call then lasts until the process
+// exits.
+func (s *session) read(ctx context.Context, readLine func() (string, error)) (string, error) {
 	type answer struct {
 		text string
 		err  error
 	}
 	c := make(chan answer, 1)
 	go func() {
-		text, err := read()
+		text, err := readLine()
 		c <- answer{text, err}
 	}()
 	select {

@@ -31,11 +31,11 @@ func (s *session) beginRollback(ctx context.Context, args []string, usage string
 		return c, before, err
 	}
 
-	// Give the advice even if the operator has interrupted the wait.
+	// No server has answered. Suggest put-back, even if the operator has interrupted the wait.
 	ctx = context.WithoutCancel(ctx)
 	refusal := s.toRefusal(ctx, err)
 	if refusal.Reason == httpapi.ReasonCertificate {
-		return c, before, err // the server did respond
+		return c, before, err // a certificate error shows that the server did respond after all
 	}
 
 	next := "a rollback needs a server that responds; if it crashes or hangs, roll back on its machine:  " +
@@ -49,8 +49,8 @@ func (s *session) beginRollback(ctx context.Context, args []string, usage string
 }
 
 // localPutBack returns the command line to suggest for a local rollback of an unresponsive server on this machine, or
-// "" if it finds none with a previous binary. It tries this executable, and a binary named after the product in the
-// current directory or PATH. The line starts with this executable's path, because the server's binary may not start.
+// "" if it finds none with a previous binary. The line starts with this executable's path, because the server's binary
+// may not start.
 func (s *session) localPutBack(ctx context.Context) string {
 	self, err := os.Executable()
 	if err != nil {
@@ -58,9 +58,10 @@ func (s *session) localPutBack(ctx context.Context) string {
 	}
 	inPath, _ := exec.LookPath(s.Product)
 
+	// Try this executable, and then a binary named after the product, in the current directory and in PATH.
 	for _, candidate := range []string{self, s.Product, inPath} {
 		path, err := putback.Server(candidate)
-		if err != nil || candidate == "" {
+		if err != nil || candidate == "" { // the candidate is "" if PATH has no such binary
 			continue
 		}
 

@@ -95,8 +95,8 @@ func (s *session) inquire(ctx context.Context, plan *putback.Plan, inquiry *serv
 	}
 }
 
-// judgeReply returns a refusal if reply forbids the local rollback plan, and otherwise records a hang or an error in
-// inquiry. ctx is that of the request.
+// judgeReply returns a refusal if reply forbids the local rollback plan. Otherwise it returns nil, and records in
+// inquiry whether the server hangs or the request has failed. ctx is the context of the request.
 func (s *session) judgeReply(ctx context.Context, plan *putback.Plan, reply endpointReply,
 	inquiry *serverInquiry) error {
 	// The cluster may have committed the upgrade while this member was down.
@@ -108,12 +108,12 @@ func (s *session) judgeReply(ctx context.Context, plan *putback.Plan, reply endp
 	switch {
 	case localServerAnswers && situation.EngineStalled(&reply.status):
 		inquiry.hangs = true // without its control loop, the server cannot do a normal rollback
-	case localServerAnswers && plan.Runs():
+	case localServerAnswers && plan.Runs(): // the process that the plan would stop is alive, and responds
 		return s.serverAnswersRefusal(plan)
 	case reply.hangsLocally():
 		inquiry.hangs = true
 	case reply.err != nil:
-		// Keep an earlier error rather than one that the time limit has caused.
+		// Record the first error. Replace it only while ctx is alive, since later errors come from its time limit.
 		if inquiry.requestErr == nil || ctx.Err() == nil {
 			inquiry.requestErr = reply.err
 		}

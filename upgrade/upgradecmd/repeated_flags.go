@@ -52,7 +52,8 @@ func forgetValues(cmd *cobra.Command) {
 	})
 }
 
-// checkRepeated reports single-valued flags that were given different values.
+// checkRepeated looks for single-valued flags that were given different values. It returns an error for --waves and
+// --window, and prints a warning for the others.
 func (s *session) checkRepeated() (err error) {
 	defer forgetValues(s.cmd)
 	s.cmd.Flags().Visit(func(f *pflag.Flag) {
@@ -60,14 +61,16 @@ func (s *session) checkRepeated() (err error) {
 		if !tracked {
 			return
 		}
+
+		// The last value takes effect, and the other given values are dropped.
 		last := value.String()
 		dropped := slices.DeleteFunc(value.given, func(text string) bool { return text == last })
 		if len(dropped) == 0 {
 			return
 		}
 
-		// Fail for the flags that read like a list. Otherwise only warn, because wrapper scripts rely on the last
-		// value taking precedence.
+		// Fail for --waves and --window, whose repetition reads like a list. Otherwise only warn, because wrapper
+		// scripts rely on the last value taking precedence.
 		problem := "--" + f.Name + " is given more than once"
 		switch {
 		case f.Name == "waves":

@@ -22,18 +22,18 @@ const queueGrace = 3 * time.Second
 // requestRestart begins the rolling restart that opts describes as soon as no other is in progress, or joins one that
 // does the same. On entry, *now is the status from before the request. On success, *now has the restart to watch.
 func (s *session) requestRestart(ctx context.Context, c client, now *api.Status, opts api.RestartOptions) error {
-	firstSeen := lastRestart(now)
+	lastAtStart := lastRestart(now) // the ID of the latest restart, or "none"
 	beganStale := now.Stale
 	for {
 		other := now.RollingRestart
-		isNew := lastRestart(now) != firstSeen // other has begun since this command did
+		isNew := lastRestart(now) != lastAtStart // other has begun after this command did
 
 		// Join a restart that does the same, unless the first status was stale and so cannot be relied on.
 		if other.InProgress() && !beganStale && fulfills(other, &opts, isNew) {
 			return nil
 		}
 
-		// Wait for another restart. If one has failed since this command began, the wait reports that.
+		// Wait for the other restart. If it has already failed, waitForRestart returns that failure at once.
 		failedMeanwhile := isNew && !situation.RestartSucceeded(other)
 		if other.InProgress() || failedMeanwhile {
 			if err := s.waitForRestart(ctx, c, now); err != nil {
@@ -48,6 +48,7 @@ func (s *session) requestRestart(ctx context.Context, c client, now *api.Status,
 		if err == nil {
 			return nil
 		}
+		// If another restart came first, this updates *now and returns nil, so that the loop queues behind it.
 		if err := s.queueAfterRefusal(ctx, c, now, &opts, err); err != nil {
 			return err
 		}
@@ -133,7 +134,7 @@ func lastRestart(s *api.Status) string {
 // fulfills reports whether restart, which is in progress, makes the request opts unnecessary: it has the same options,
 // and restarts each member after the request was made. isNew means that restart itself began after the request.
 func fulfills(restart *tracking.Restart, opts *api.RestartOptions, isNew bool) bool {
-	if restart.Drain || restart.Wish != tracking.Go {
+	if restart.Drain || restart.Wish != tracking.Go { // a drain, or a restart that is being paused or cancelled
 		return false
 	}
 	sameOptions := restart.Installed == opts.Installed && restart.Stagger == opts.Stagger
@@ -151,8 +152,8 @@ func fulfills(restart *tracking.Restart, opts *api.RestartOptions, isNew bool) b
 	if restart.Turn == nil {
 		return true
 	}
-	// The first member has its turn, and has not acted while that is only granted. With Installed, however, it may
-	// already have read the file at its path.
+	// The first member has its turn. In the state Granted it has not acted yet, but in a restart into the installed
+	// file it may already have read that file.
 	return restart.Turn.State == tracking.Granted && !restart.Installed
 }
 

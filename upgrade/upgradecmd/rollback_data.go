@@ -85,6 +85,7 @@ func (s *session) lacksCopy(before *api.Status) error {
 			continue
 		}
 
+		// Only a member whose previous version is the target rolls back, and so needs a copy.
 		previous := deref(member.Previous)
 		to := cmp.Or(situation.Target(before), previous) // the oldest servers report no target
 		rollsBack := to != "" && previous == to

@@ -46,6 +46,7 @@ func previewRollback(s *api.Status) rollbackPreview {
 		id := term.Clean(member.ID)
 		running := screen.VersionOf(&member)
 
+		// Find out whether the member already runs the target, or else where it would go.
 		var onTarget bool
 		var destination string // "" if the member is not known to have a binary to roll back to
 		switch {
@@ -54,10 +55,11 @@ func previewRollback(s *api.Status) rollbackPreview {
 			destination, onTarget = inferRollback(s, &member, preview.to)
 		case rollsBack[member.ID]:
 			destination = preview.to
-		default:
+		default: // the server reports that this member would not roll back
 			onTarget = running == preview.to
 		}
 
+		// Put the member in its group. One whose version is unknown never counts as running the target.
 		switch {
 		case onTarget && member.Version != "":
 			preview.onTarget = append(preview.onTarget, id)
@@ -144,6 +146,7 @@ func (p rollbackPreview) text(s *api.Status) []string {
 		sentences = append(sentences, "This rolls "+who+" from "+group.from+" back to "+group.to+".")
 	}
 
+	// Warn if the last run was itself a rollback, and this one leaves the version that it restored.
 	followsRollback := situation.Idle(*s) && situation.IsRollback(s.Run)
 	if followsRollback && len(p.moves) > 0 && p.moves[0].from == term.Clean(s.Run.To) {
 		sentences = append(sentences, "That undoes the last rollback.")

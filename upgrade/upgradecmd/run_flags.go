@@ -127,13 +127,13 @@ func readRunFlag(cmd *cobra.Command, option rollout.Option) error {
 		count, _ := cmd.Flags().GetInt(option.Flag)
 		*option.Count = count
 		if count == 0 {
-			*option.Count = -1 // 0 would select the server's default
+			*option.Count = -1 // an explicit zero is stored as -1, because 0 would select the server's default
 		}
 		if count < option.Min {
 			return usagef("--%s %d: give a number of members, %d or more", option.Flag, count, option.Min)
 		}
 
-	case option.InRollout():
+	case option.InRollout(): // a text option for waves or limits, which must not be empty
 		*option.Text = plaintext.Value(flagText(cmd, option.Flag))
 		if *option.Text == "" { // typically an unset variable
 			return usagef("--%s is empty; expected: %s", option.Flag, option.Usage)

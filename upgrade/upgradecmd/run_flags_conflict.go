@@ -16,7 +16,8 @@ func (s *session) checkRunning(now *api.Status) error {
 		return nil
 	}
 
-	// An omitted flag takes the value that the run has. Resolve also puts both sides in canonical form.
+	// Resolve fills omitted flags from its second argument, and returns a canonical form. The run's own settings go
+	// through it too, so that the two sides are comparable.
 	asked := s.runOptions.Rollout
 	current := situation.Rollout(now)
 	if rollout.Resolve(asked, current) == rollout.Resolve(current, current) {

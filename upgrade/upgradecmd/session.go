@@ -150,11 +150,11 @@ func (s *session) runInterruptibly(ctx context.Context, b body, args []string) e
 			cancel(&signalCause{sig})
 		case sig := <-signals:
 			cancel(&signalCause{sig})
-			if interrupted { // the second signal does not wait for b
+			if interrupted { // an earlier signal or hangup has already cancelled b, so do not wait for it any longer
 				return &ExitError{Code: codeOfStop(ctx), Err: context.Cause(ctx)}
 			}
 		}
-		interrupted = true
+		interrupted = true // only a signal or a hangup gets here
 	}
 }
 
@@ -220,7 +220,8 @@ func (s *session) finish(ctx context.Context, err error) error {
 		return nil
 	}
 
-	// An ExitError has been printed already. An interruption always gets its own message.
+	// Print the error, unless it is an ExitError, which the command has printed itself. An interruption is always
+	// printed, with its own message.
 	code := codeOf(ctx, err)
 	var exit *ExitError
 	printed := errors.As(err, &exit) && ctx.Err() == nil
@@ -261,7 +262,7 @@ func (s *session) result(ctx context.Context, code int, err error) {
 	if !s.json {
 		return
 	}
-	if code == CodeOK && !s.watches {
+	if code == CodeOK && !s.watches { // on success, only a stream of JSON lines ends with a result object
 		return
 	}
 

@@ -89,6 +89,7 @@ func (s *session) warnBegun(now *api.Status) {
 		return
 	}
 
+	// forgetsLate means that --forget excludes a member from the run in progress, which still takes effect.
 	needsNoWarning := func(option rollout.Option) bool {
 		switch option.Flag {
 		case "plan":
@@ -103,7 +104,8 @@ func (s *session) warnBegun(now *api.Status) {
 			return containsAll(run.Forgotten, s.runOptions.Forget) || s.forgetsLate(now)
 		}
 
-		// If the run is in progress, checkRunning has already refused waves and limits that differ from the run's.
+		// Waves and limits match those of a run in progress, because the command has been refused earlier otherwise.
+		// Flags that select what a rollback restores, such as --to, never get a warning.
 		knownToMatch := option.InRollout() && now.Status == string(tracking.Working)
 		return knownToMatch || selectsTarget(option)
 	}

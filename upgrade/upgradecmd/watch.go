@@ -40,11 +40,11 @@ type watch struct {
 const patience = 61 * time.Minute
 
 // follow displays the progress of the run in w.last until that run ends, and returns the final status. over is false if
-// the run was removed or replaced instead. Once connected, follow calls w.act, if set, to send a request such as start
-// or cancel, so that none of the request's effects is missed.
+// the run was removed or replaced instead.
 func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err error) {
 	opts := httpapi.WatchOptions{Run: w.runID(), After: w.seq, Patience: patience}
-	onlyWatches := w.act == nil // w.act is cleared later, once its request has succeeded
+	// w.act is the command's own request, such as start or cancel. Test it now, because it is cleared once it succeeds.
+	onlyWatches := w.act == nil
 	status = w.last
 
 	for event, watchErr := range w.c.Watch(ctx, opts) {
@@ -57,23 +57,25 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 		if event.Status != nil {
 			status = *event.Status
 		}
+		// Send the command's request only once connected, so that none of its effects is missed.
 		if err := w.advanceRequest(ctx, event, status); err != nil {
 			return status, false, err
 		}
 		w.show(event, &status, heard)
 		if event.Type == httpapi.EventEnd {
-			return status, !w.gone(&status), nil
+			return status, !w.gone(&status), nil // a gone run was removed or replaced
 		}
 
-		// Do not wait for a rollback that needs the operator. A command that has a request of its own, such as cancel,
-		// waits for its effect despite an alarm.
+		// Do not wait for a rollback that a stalled engine cannot advance.
 		if rollbackIsStalled(&status) {
 			return status, false, w.stalled(&status)
 		}
+		// Do not wait for a rollback that an alarm has paused, unless this command has a request of its own.
 		if onlyWatches && event.Status != nil && rollbackIsHeld(&status) {
 			return status, false, w.heldError(status)
 		}
 
+		// Keep in w.last the latest status that still shows the watched run.
 		if !w.gone(&status) {
 			w.last = status
 		}
@@ -106,14 +108,16 @@ func rollbackIsHeld(s *api.Status) bool {
 	return situation.IsRollback(s.Run) && situation.Held(s)
 }
 
-// advanceRequest sends the command's request (w.act) if event shows that the watch is connected, and reports a request
-// that has succeeded earlier (w.acted). It clears each callback once that is done. status is the latest status.
+// advanceRequest takes the next step of the command's own request, such as start or cancel. It is called for each event
+// of the watch. status is the latest status.
 func (w *watch) advanceRequest(ctx context.Context, event httpapi.Event, status api.Status) error {
+	// If the request has succeeded earlier, report that once.
 	if w.acted != nil {
 		w.acted(status)
 		w.acted = nil
 	}
 
+	// w.act sends the request. Call it only while the watch is connected, so that no effect of the request is missed.
 	connected := event.Type == httpapi.EventStatus || event.Type == httpapi.EventBack
 	if w.act == nil || !connected {
 		return nil
@@ -126,7 +130,7 @@ func (w *watch) advanceRequest(ctx context.Context, event httpapi.Event, status 
 	if err != nil {
 		return err
 	}
-	w.act = nil
+	w.act = nil // the request has succeeded, and must not be sent again
 	return nil
 }
 
@@ -149,7 +153,8 @@ func (w *watch) explainError(ctx context.Context, err error) error {
 func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 	reporter := w.s.reporter
 
-	// For a large cluster, a digest replaces the lines of the event log. Record the size first, since brief uses it.
+	// The output is brief for a large cluster, so record the cluster's size before asking. In brief output, a digest
+	// replaces the lines of the event log.
 	w.s.size.Store(int64(len(status.Members)))
 	brief := w.s.brief()
 
@@ -165,7 +170,7 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 			reporter.Line(line)
 		}
 
-	case httpapi.EventGap:
+	case httpapi.EventGap: // the log lines from event.From to event.To are lost
 		w.seq = event.To
 		if !brief {
 			text := humanize.Count(event.To-event.From+1, "line", "lines") + " no longer available"
@@ -173,7 +178,7 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 		}
 
 	case httpapi.EventStatus:
-		if w.gone(status) {
+		if w.gone(status) { // the watched run was removed or replaced
 			return
 		}
 		reporter.Status(*status, heard)

@@ -35,7 +35,8 @@ func (w *watch) toEnd(ctx context.Context) error {
 	if rollback := situation.PendingRollback(&status); rollback != nil {
 		return w.toRollback(ctx, rollback, status)
 	}
-	if rollback := situation.PendingRollback(&w.last); rollback != nil { // it may have replaced the run already
+	// The rollback may have replaced the run already. Then only w.last, the last status of that run, announces it.
+	if rollback := situation.PendingRollback(&w.last); rollback != nil {
 		return w.toRollback(ctx, rollback, status)
 	}
 
@@ -162,28 +163,28 @@ func (w *watch) findLeaderFailure(ctx context.Context, s *api.Status) (rollback 
 // settleTime is how long a watch waits for the status to settle after a run has ended.
 const settleTime = 3 * time.Second
 
-// awaitRolledBackMember polls briefly while s shows a member that rolled back as not serving, and returns the latest
-// status. That member reported the rollback itself, so the observing member is probably just late to notice its return.
-func (w *watch) awaitRolledBackMember(ctx context.Context, s api.Status) api.Status {
+// awaitRolledBackMember polls briefly while the status shows a member that rolled back as not serving, and returns the
+// latest status. That member reported the rollback itself, so the observer is probably just late to notice its return.
+func (w *watch) awaitRolledBackMember(ctx context.Context, status api.Status) api.Status {
 	deadline := time.Now().Add(settleTime)
-	for rolledBackMemberIsDown(&s) && time.Now().Before(deadline) {
+	for rolledBackMemberIsDown(&status) && time.Now().Before(deadline) {
 		select {
 		case <-time.After(settleTime / 15):
 		case <-ctx.Done():
-			return s
+			return status
 		}
 
-		now, err := w.c.Status(ctx)
+		polled, err := w.c.Status(ctx)
 		if err != nil {
-			return s
+			return status
 		}
-		sameRun := now.Run != nil && now.Run.ID == s.Run.ID
-		if !sameRun || now.Status != s.Status {
-			return s
+		sameRun := polled.Run != nil && polled.Run.ID == status.Run.ID
+		if !sameRun || polled.Status != status.Status {
+			return status // the run has changed, and the caller wants the result of the watched one
 		}
-		s = now
+		status = polled
 	}
-	return s
+	return status
 }
 
 // rolledBackMemberIsDown reports whether the run in s has failed because a member rolled back, and s shows that member
@@ -198,20 +199,21 @@ func rolledBackMemberIsDown(s *api.Status) bool {
 }
 
 // awaitRemoval waits briefly for a cancelled run to be removed, since only then are the next steps known. It returns
-// the latest status with the result "cancelled". For other runs, it returns s.
-func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
-	if !situation.Cancelling(&s) || s.Run == nil {
-		return s
+// the latest status with the result "cancelled". If the run is not being cancelled, it returns status unchanged.
+func (w *watch) awaitRemoval(ctx context.Context, status api.Status) api.Status {
+	if !situation.Cancelling(&status) || status.Run == nil {
+		return status
 	}
 
+	// The status becomes idle once the run is removed.
 	deadline := time.Now().Add(settleTime)
-	for !situation.Idle(s) && time.Now().Before(deadline) {
-		now, err := w.c.Status(ctx)
-		if err != nil || now.Run == nil || now.Run.ID != s.Run.ID {
+	for !situation.Idle(status) && time.Now().Before(deadline) {
+		polled, err := w.c.Status(ctx)
+		if err != nil || polled.Run == nil || polled.Run.ID != status.Run.ID {
 			break
 		}
-		s = now
-		if situation.Idle(s) {
+		status = polled
+		if situation.Idle(status) {
 			break
 		}
 
@@ -223,10 +225,10 @@ func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
 
 	// Report the cancellation even if a member rolled back meanwhile, so that all operators see the same result.
 	result := "cancelled"
-	run := *s.Run
+	run := *status.Run
 	run.Result = &result
-	s.Run = &run
-	return s
+	status.Run = &run
+	return status
 }
 
 // toCancelled watches a run that is being cancelled until it is removed, and prints the result.

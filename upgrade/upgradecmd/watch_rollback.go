@@ -15,38 +15,39 @@ import (
 const maxVerdictWait = 2 * time.Minute
 
 // awaitVerdict waits for the verdict on a finished rollback whose restored version has failed every request so far on
-// some member. It returns the latest status, after maxVerdictWait at most, or s itself if there is nothing to wait for.
-func (w *watch) awaitVerdict(ctx context.Context, s api.Status) (api.Status, error) {
-	if situation.AwaitsVerdict(&s) {
-		evidence := s.Analysis.Evidence
+// some member. It returns the latest status, after maxVerdictWait at most, or at once if there is nothing to wait for.
+func (w *watch) awaitVerdict(ctx context.Context, status api.Status) (api.Status, error) {
+	if situation.AwaitsVerdict(&status) {
+		evidence := status.Analysis.Evidence
 		finding := "on " + evidence.Member + ", " + evidence.Version + " " + evidence.Text
 		w.s.warn(term.Clean(finding + "; waiting for the verdict."))
 	}
 
+	// Poll while the verdict is pending. A bad verdict comes before its alarm, so then poll for up to settleTime more.
 	began := time.Now()
 	lastPendingAt := began
 	for time.Since(began) < maxVerdictWait {
-		if situation.AwaitsVerdict(&s) {
+		if situation.AwaitsVerdict(&status) {
 			lastPendingAt = time.Now()
-		} else if !alarmMayFollow(&s) {
+		} else if !alarmMayFollow(&status) {
 			break // the verdict is in, and no alarm is outstanding
 		} else if time.Since(lastPendingAt) > settleTime {
-			break // the verdict is bad, but the leader has had its moment to raise the alarm
+			break // the verdict is bad, and the leader has not raised the alarm in time
 		}
 
 		if err := wait.For(ctx, settleTime/6); err != nil {
-			return s, w.explainError(ctx, err)
+			return status, w.explainError(ctx, err)
 		}
-		now, err := w.c.Status(ctx)
+		polled, err := w.c.Status(ctx)
 		if err != nil { // the failing binary may be restarting
 			continue
 		}
-		if now.Run == nil || now.Run.ID != s.Run.ID { // the rollback was removed or replaced
+		if polled.Run == nil || polled.Run.ID != status.Run.ID { // the rollback was removed or replaced
 			break
 		}
-		s = now
+		status = polled
 	}
-	return s, nil
+	return status, nil
 }
 
 // alarmMayFollow reports whether a member is degraded after a rollback, and the leader has raised no alarm yet.
@@ -95,9 +96,10 @@ const beginPatience = time.Minute
 // toRollback waits for rollback to replace the watched run, and then watches rollback to its end. status is the latest
 // status. The error is nil only if this command requested the rollback, and the rollback has succeeded.
 func (w *watch) toRollback(ctx context.Context, rollback *api.StatusBack, status api.Status) error {
+	// Poll until the current run is the rollback, whose run ID is rollback.Run.
 	deadline := time.Now().Add(beginPatience)
 	for status.Run == nil || status.Run.ID != rollback.Run {
-		replacedByOther := status.Run != nil && status.Run.ID != w.runID()
+		replacedByOther := status.Run != nil && status.Run.ID != w.runID() // neither the rollback nor the watched run
 		if replacedByOther || time.Now().After(deadline) {
 			return w.rollbackNotBegun(status)
 		}
@@ -119,7 +121,7 @@ func (w *watch) toRollback(ctx context.Context, rollback *api.StatusBack, status
 	if err := rollbackWatch.toEnd(ctx); err != nil {
 		return err
 	}
-	if w.wantsRollback {
+	if w.wantsRollback { // this command requested the rollback
 		return nil
 	}
 

@@ -98,6 +98,7 @@ func editRelease(ctx context.Context, s *Session, version string, edit releaseEd
 }
 
 // changeFeed opens the feed that the flags select, applies change, signs and saves the feed, and prints the result.
+// change returns the affected release, and a description of the change for the output.
 func changeFeed(ctx context.Context, s *Session, change func(*publish.Folder) (*feed.Release, string, error)) error {
 	config, err := signingConfig(ctx, s)
 	if err != nil {

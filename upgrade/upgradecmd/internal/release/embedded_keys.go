@@ -36,8 +36,8 @@ func examine(d *publish.Draft, r *feedResult, files []archive.PackFile, servers 
 	return requireLibrary(files, servers)
 }
 
-// examineBinary narrows the keys in d to those that the server binary f embeds too. If this library is not found in f,
-// it adds a warning or a note to r instead.
+// examineBinary records in d which public keys the server binary f embeds. If this library is not found in f, it adds a
+// warning or a note to the command's output r instead.
 func examineBinary(d *publish.Draft, r *feedResult, f archive.PackFile) error {
 	hasLibrary, err := read(f, guard.CanAnswer)
 	if err != nil {
@@ -57,7 +57,9 @@ func examineBinary(d *publish.Draft, r *feedResult, f archive.PackFile) error {
 	if err != nil {
 		return err
 	}
-	d.Embedded = commonKeys(d.Embedded, keys.ids)
+	d.Embedded = commonKeys(d.Embedded, keys.ids) // the keys that all binaries examined so far embed
+
+	// A match inside a base64 asset may be chance, so only one outside proves that the binary has a key.
 	if keys.outsideAssets {
 		d.HasKey = true
 	}
@@ -92,7 +94,8 @@ func keysIn(file io.Reader) (foundKeys, error) {
 	runHasKey := false
 
 	for {
-		c, err := reader.ReadByte() // on an error, c is 0 and ends the run
+		// A read error is handled last. c is then 0, which is not base64 text, so the final run is judged too.
+		c, err := reader.ReadByte()
 		runLength++
 
 		if c == 'R' { // the first letter of every key
@@ -102,7 +105,7 @@ func keysIn(file io.Reader) (foundKeys, error) {
 			}
 		}
 		if !inBase64Text(c) { // the run has ended
-			if runHasKey && runLength <= maxKeyRun {
+			if runHasKey && runLength <= maxKeyRun { // too short to be an asset
 				keys.outsideAssets = true
 			}
 			runLength = 0

@@ -19,11 +19,11 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 		return t.UTC(), nil
 	}
 
-	// Whole days, weeks and years may exceed a year, unlike other durations.
+	// Parse whole days, weeks and years here, because they may exceed a year, unlike other durations.
 	now = now.UTC().Truncate(time.Second)
 	for unit, days := range map[string]int{"d": 1, "w": 7, "y": 365} {
 		number, hasUnit := strings.CutSuffix(text, unit)
-		count, err := strconv.ParseUint(number, 10, 20)
+		count, err := strconv.ParseUint(number, 10, 20) // at most 20 bits, so that the number of days cannot overflow
 		if !hasUnit || err != nil || count == 0 {
 			continue
 		}

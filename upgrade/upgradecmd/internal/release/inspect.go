@@ -131,8 +131,10 @@ func inspectText(s *Session, r inspectResult) []string {
 
 // inspectSummary describes an archive on one line: its release, counter, signers and expiry.
 func inspectSummary(r inspectResult) string {
-	// Name the verified signers if the signatures were checked, and otherwise those that the archive claims.
-	const unsigned = false // SignedText also recognizes an unsigned archive by its empty list of signers
+	// SignedText recognizes an unsigned archive by its empty list of signers, so its flag for that can stay false.
+	const unsigned = false
+
+	// Name the signers that the archive claims or, if the signatures were checked, those that were verified.
 	signed := screen.SignedText(r.Signatures, unsigned)
 	switch {
 	case r.Checked:

@@ -94,19 +94,21 @@ func (s *Session) givenPassword() (source, password string, err error) {
 }
 
 // unlockKey parses the secret signing key in text, and decrypts it with the password from the flags or a prompt. name
-// identifies it in messages. several means that the command has other keys too.
-func unlockKey(ctx context.Context, s *Session, name, text string, several bool) (archive.PrivateKey, error) {
+// identifies the key in messages. hasOtherKeys means that the command was given several keys.
+func unlockKey(ctx context.Context, s *Session, name, text string, hasOtherKeys bool) (archive.PrivateKey, error) {
 	source, password, err := s.givenPassword()
 	if err != nil {
 		return archive.PrivateKey{}, err
 	}
 
-	// With several keys, the given password may be meant for another key, so accept this one if it is unencrypted.
+	// Try without a password first. With several keys, an unencrypted one is fine even if a password was given, which
+	// may be meant for another key.
 	s.Progress("reading the key")
-	if key, err := archive.ParsePrivateKey(text, ""); err == nil && several {
+	if key, err := archive.ParsePrivateKey(text, ""); err == nil && hasOtherKeys {
 		return key, nil
 	}
 
+	// Try the given password, which is "" if there is none.
 	key, err := archive.ParsePrivateKey(text, password)
 	if !errors.Is(err, archive.ErrPassword) { // the key is unlocked, or no password would help
 		nameUnusableKey(err, name)
@@ -117,7 +119,7 @@ func unlockKey(ctx context.Context, s *Session, name, text string, several bool)
 	switch {
 	case s.Interactive && password == "":
 		return promptAndUnlock(ctx, s, name, text)
-	case s.Interactive && several: // the given password may belong to another key
+	case s.Interactive && hasOtherKeys: // the given password may belong to another key
 		return promptAndUnlock(ctx, s, name, text)
 	case password != "":
 		return key, wrongPassword(source, password)

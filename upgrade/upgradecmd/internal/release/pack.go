@@ -246,7 +246,7 @@ func packConfig(s *Session, args []string, short bool) (*archive.PackConfig, str
 // collectPackFiles adds the files that args select to config, and applies the flags that depend on them. out is the
 // output path. It returns the excluded files.
 func collectPackFiles(s *Session, config *archive.PackConfig, args []string, out string) ([]publish.LeftOut, error) {
-	// GoReleaser's dist directory also provides the product and version.
+	// Collect the files. GoReleaser's dist directory also provides the product and version.
 	manifest := &config.Manifest
 	collected := packer{out: out, servers: s.serverNames(manifest.Product)}
 	argErr := collected.addAll(args)
@@ -254,13 +254,14 @@ func collectPackFiles(s *Session, config *archive.PackConfig, args []string, out
 	manifest.Product = cmp.Or(manifest.Product, collected.dist.Project)
 	manifest.Version = cmp.Or(manifest.Version, collected.dist.Version)
 
-	// A faulty argument is reported first if it may have been meant to provide the value of a missing flag.
+	// Report a faulty argument first if the version is missing or a dist directory is given. The flags may then be
+	// incomplete only because that argument could not be read.
 	reliesOnArgs := slices.ContainsFunc(args, publish.IsDist) || manifest.Version == ""
 	if argErr != nil && reliesOnArgs {
 		return nil, argErr
 	}
 
-	// Otherwise, an error in the flags takes precedence.
+	// Otherwise, an error in the flags takes precedence, and argErr is returned last.
 	if err := requirePackFlags(s, manifest, out); err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ func isShortForm(args []string) bool {
 }
 
 // describeBinaries completes c from files, the bare binaries that pack was given. It sets their archive paths, and the
-// product, version and counter unless flags set them. For such arguments, it takes the place of [probeBinaries].
+// product, version and counter unless flags set them.
 func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, files []string) (*probe, error) {
 	manifest := &c.Manifest
 	defaultProduct := manifest.Product
@@ -57,7 +57,7 @@ func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, fi
 		return probed, err
 	}
 
-	// Probing fills in what the manifest lacks.
+	// Probing fills in an empty product or version of manifest, to which probed holds a pointer.
 	s.Progress("probing the binary")
 	for _, b := range builds {
 		if err := probed.checkBuild(ctx, b); err != nil {
@@ -67,7 +67,7 @@ func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, fi
 	manifest.Product = cmp.Or(manifest.Product, defaultProduct)
 
 	switch {
-	case manifest.Version == "":
+	case manifest.Version == "": // no binary has reported one, and the probe's warnings and notes say why
 		why := strings.Join(slices.Concat(probed.warnings, probed.notes), ". ")
 		return probed, cli.Usagef("--version is required: %s", term.Clean(why))
 	case manifest.Product == "":

@@ -204,7 +204,7 @@ func (p *packer) exclusionReason(name string, info fs.FileInfo, open func() (io.
 	if why := junkReason(path.Base(name)); why != "" {
 		return why, nil
 	}
-	if last, err := os.Stat(p.out); err == nil && os.SameFile(last, info) {
+	if output, err := os.Stat(p.out); err == nil && os.SameFile(output, info) {
 		return "the output archive", nil
 	}
 
@@ -220,7 +220,7 @@ func (p *packer) exclusionReason(name string, info fs.FileInfo, open func() (io.
 		return "", fmt.Errorf("pack: read %s: %w", name, err)
 	case holdsSigningKey(start):
 		return "a secret key that signs releases", nil
-	case !strings.HasPrefix(name, "bin/") && holdsPrivateKey(start):
+	case !strings.HasPrefix(name, "bin/") && holdsPrivateKey(start): // for TLS, SSH or OpenPGP; allowed under bin/
 		return "a private key", nil
 	case isRelease(start):
 		return "an archive that pack made", nil

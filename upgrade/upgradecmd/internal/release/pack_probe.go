@@ -100,26 +100,26 @@ func (t *probe) checkBinaries(ctx context.Context, files []archive.PackFile) err
 
 // server returns the server binary among files, a release's files for the platform p. It looks for the names in
 // t.names, as servers do, and adds a note for the release author if the binary seems misnamed, missing or duplicated.
-func (t *probe) server(p archive.Platform, files []archive.PackFile) (found archive.PackFile, ok bool) {
-	var others []string // files whose names suggest another build of the binary
+func (t *probe) server(p archive.Platform, files []archive.PackFile) (binary archive.PackFile, hasBinary bool) {
+	var otherBuilds []string // files whose names suggest another build of the binary
 	for _, f := range files {
 		base := strings.TrimSuffix(path.Base(f.Name), ".exe")
 		if slices.Contains(t.names, base) {
-			found = f
-			ok = true
+			binary = f
+			hasBinary = true
 		} else if slices.ContainsFunc(t.names, func(name string) bool { return isBuildOf(base, name) }) {
-			others = append(others, path.Base(f.Name))
+			otherBuilds = append(otherBuilds, path.Base(f.Name))
 		}
 	}
 
 	switch {
-	case ok && len(others) > 0:
-		t.note("there are two builds for %s: servers use %s, and %s is only included", p, path.Base(found.Name),
-			strings.Join(others, ", "))
-	case !ok && p.Variant == "": // a variant needs no server binary, because the plain build has it
-		t.noteMissingServer(p, files, others)
+	case hasBinary && len(otherBuilds) > 0:
+		t.note("there are two builds for %s: servers use %s, and %s is only included", p, path.Base(binary.Name),
+			strings.Join(otherBuilds, ", "))
+	case !hasBinary && p.Variant == "": // a variant needs no server binary, because the plain build has it
+		t.noteMissingServer(p, files, otherBuilds)
 	}
-	return found, ok
+	return binary, hasBinary
 }
 
 // noteMissingServer adds a note that none of files, those for the platform p, is named like the server binary.
@@ -256,39 +256,39 @@ func probeErrorText(err error) string {
 	return strings.TrimPrefix(err.Error(), "upgrade: probe: ")
 }
 
-// matchManifest compares a, the answer of the binary name to the probe, with the release's manifest. It returns an
-// error if the product or version differs. It also records the binary's variant, and may complete or correct the
-// manifest.
-func (t *probe) matchManifest(name string, a api.Answer) error {
+// matchManifest compares the release's manifest with reported, which is how the binary name has answered the probe. It
+// returns an error if the product or version differs. It also records the binary's variant, and may complete or correct
+// the manifest.
+func (t *probe) matchManifest(name string, reported api.Answer) error {
 	// The binary provides what the manifest lacks.
-	t.manifest.Product = cmp.Or(t.manifest.Product, a.Product)
-	t.manifest.Version = cmp.Or(t.manifest.Version, a.Version)
-	t.variant = a.Variant
+	t.manifest.Product = cmp.Or(t.manifest.Product, reported.Product)
+	t.manifest.Version = cmp.Or(t.manifest.Version, reported.Version)
+	t.variant = reported.Variant
 
-	if a.Product != t.manifest.Product {
+	if reported.Product != t.manifest.Product {
 		return cli.Usagef("%s reports product %s, not %s; servers would reject it\nPack it with:  --product %s",
-			term.Clean(name), term.Clean(a.Product), term.Clean(t.manifest.Product),
-			shellquote.Join(term.Clean(a.Product)))
+			term.Clean(name), term.Clean(reported.Product), term.Clean(t.manifest.Product),
+			shellquote.Join(term.Clean(reported.Product)))
 	}
 
 	version := t.manifest.Version
-	if a.Version == version {
+	if reported.Version == version {
 		return nil
 	}
 	if strings.ContainsFunc(version, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return nil // archive.Pack rejects an invalid version
+		return nil // the manifest's version is invalid, which archive.Pack reports later
 	}
 	// If only a leading "v" differs, the binary's spelling wins.
-	if strings.TrimPrefix(a.Version, "v") == strings.TrimPrefix(version, "v") {
-		t.manifest.Version = a.Version
-		t.note("the version is %s, as the binary reports; --version is %s", a.Version, version)
+	if strings.TrimPrefix(reported.Version, "v") == strings.TrimPrefix(version, "v") {
+		t.manifest.Version = reported.Version
+		t.note("the version is %s, as the binary reports; --version is %s", reported.Version, version)
 		return nil
 	}
 
 	advice := "Rebuild it with:  go build -ldflags " + shellquote.Join("-X main.version="+term.Clean(version)) + " ..."
-	advice += "\nOr pack it with:  --version " + shellquote.Join(term.Clean(a.Version))
+	advice += "\nOr pack it with:  --version " + shellquote.Join(term.Clean(reported.Version))
 	return cli.Usagef("%s reports version %s, not %s; servers would reject it\n%s",
-		term.Clean(name), term.Clean(a.Version), term.Clean(version), advice)
+		term.Clean(name), term.Clean(reported.Version), term.Clean(version), advice)
 }
 
 func (t *probe) warn(format string, args ...any) {

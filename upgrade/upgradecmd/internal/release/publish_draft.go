@@ -19,7 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// draft builds the release to publish from the arguments and flags.
+// draft builds the release to publish from the arguments and flags. r holds the notes and warnings for the output.
 func draft(ctx context.Context, s *Session, args []string) (d publish.Draft, r feedResult, err error) {
 	if len(args) == 0 {
 		return d, r, cli.Usagef("specify GoReleaser's dist directory, or one that contains bin/<os>/<arch>/<name>")
@@ -81,6 +81,7 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 	}
 	defer file.Close()
 
+	// So far, d.Manifest holds only the values of the flags.
 	manifest := file.manifest()
 	if manifest.Counter == 0 || !matchesFlags(manifest, d.Manifest) {
 		return cli.Usagef("%s is %s %s with counter %d: it must have a counter and match the flags",
@@ -93,6 +94,7 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 	layout := layOut(s, d, r, slices.Sorted(maps.Keys(file.Head.Sizes)))
 	r.Notes = unusedNotes(layout)
 
+	// Verify the archive without requiring a signature, and look for keys in the unpacked server binaries.
 	policy := archive.Policy{Product: manifest.Product, AllowUnsigned: true, MaxSize: file.Size}
 	policy.Program, policy.Platforms = file.serverBinary("", d.Servers)
 	err = file.check(ctx, policy, func(verified archive.Verified) error {

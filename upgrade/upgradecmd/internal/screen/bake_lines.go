@@ -14,25 +14,25 @@ import (
 // rolled back automatically, or else its remaining observation. It returns nil if the version is not monitored.
 func bakeLines(v term.View, s *api.Status) []string {
 	// Find the bake time that ends last, and count the crashes of all members.
-	var last *api.StatusBake
+	var endsLast *api.StatusBake
 	crashes := 0
 	for _, m := range s.Members {
 		if m.Bake == nil {
 			continue
 		}
 		crashes += m.Bake.Crashes
-		if m.Bake.Until.IsZero() {
+		if m.Bake.Until.IsZero() { // no end time to compare
 			continue
 		}
-		if last == nil || m.Bake.Until.After(last.Until) {
-			last = m.Bake
+		if endsLast == nil || m.Bake.Until.After(endsLast.Until) {
+			endsLast = m.Bake
 		}
 	}
-	if last == nil {
+	if endsLast == nil {
 		return observationLines(v, s)
 	}
 
-	text := term.Clean(last.Version) + " is monitored until " + v.Clock(last.Until) +
+	text := term.Clean(endsLast.Version) + " is monitored until " + v.Clock(endsLast.Until) +
 		", and rolled back if it keeps crashing or stays unhealthy"
 	if crashes > 0 {
 		text += fmt.Sprintf("; crashes so far: %d", crashes)

@@ -16,33 +16,35 @@ func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []
 	waves := wavesLines(v, s)
 	counts := countLines(v, s)
 
-	// Find the space for waves and tail. Until the run has ended, reserve the lines of the smallest possible table.
-	spare := height - len(head) - len(counts)
+	// Until the run has ended, the smallest possible table has priority over waves and tail. rowLines returns that
+	// table for a height of 0.
+	forWavesAndTail := height - len(head) - len(counts)
 	if !situation.Ended(s) {
-		spare -= len(rowLines(v, s, 0))
+		forWavesAndTail -= len(rowLines(v, s, 0))
 	}
 
 	// If waves and tail do not fit, drop the blank lines of tail first, and then paragraphs about the waves.
-	if len(waves)+len(tail) > spare {
+	if len(waves)+len(tail) > forWavesAndTail {
 		tail = slices.DeleteFunc(tail, func(line string) bool { return line == "" })
 	}
-	for len(waves) > 0 && len(waves)+len(tail) > spare {
+	for len(waves) > 0 && len(waves)+len(tail) > forWavesAndTail {
 		waves = withoutLastParagraph(waves)
 	}
 
 	// The table gets the rest, after a blank line if there is space for one.
 	lines := slices.Concat(head, waves, counts)
-	available := height - len(lines) - len(tail)
-	const minTable = minRows + 2 // with the head of the table, and the line that counts the others
+	forTable := height - len(lines) - len(tail)
+	const minTable = minRows + 2 // with the table's heading, and the line that counts the members not shown
 	switch {
-	case available > minTable:
-		if rows := rowLines(v, s, available-1); len(rows) > 0 {
+	case forTable > minTable:
+		if rows := rowLines(v, s, forTable-1); len(rows) > 0 {
 			lines = append(lines, "")
 			lines = append(lines, rows...)
 		}
 	case !situation.Ended(s):
-		// Space is short. An ended run needs no table, because its result names the members that have failed.
-		lines = append(lines, rowLines(v, s, available)...)
+		// Space is short, so only a run that has not ended gets a table. The result of an ended run already names the
+		// members that have failed.
+		lines = append(lines, rowLines(v, s, forTable)...)
 	}
 	return append(lines, tail...)
 }

@@ -126,13 +126,17 @@ func mergeIdentical(checks []api.Check) []api.Check {
 	var groups [][]api.Check
 	indexOf := map[api.Check]int{}
 	for _, c := range checks {
+		// The key is the check without the fields in which members may differ.
 		key := c
 		key.Member = ""
 		key.Fix.Where = ""
 		key.At = time.Time{}
 
 		i, seen := indexOf[key]
-		if !seen || c.Member == "" { // a check of the archive or the cluster has no member to add to a list
+
+		// Start a group for a new key. A check of the archive or the cluster has no member to list, and so always
+		// starts its own group.
+		if !seen || c.Member == "" {
 			i = len(groups)
 			indexOf[key] = i
 			groups = append(groups, nil)

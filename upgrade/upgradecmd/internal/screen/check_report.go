@@ -63,6 +63,7 @@ func checkedTable(v term.View, r api.CheckReport) []string {
 	for _, m := range r.Members {
 		row := []string{term.Clean(m.ID), term.Clean(m.Role), VersionText(m.Version)}
 		results := tallies[m.ID]
+		// A member that has not run its own checks gets dashes, unless another member has found a problem with it.
 		if asked[m.ID] || results.warn > 0 || results.fail > 0 {
 			row = append(row, fmt.Sprint(results.pass), fmt.Sprint(results.warn), fmt.Sprint(results.fail))
 		} else {
@@ -153,15 +154,15 @@ func notAsked(r api.CheckReport) (ids unasked) {
 }
 
 // ReadyText summarizes a report whose checks allow the upgrade, and lists its warnings.
-func ReadyText(r api.CheckReport) (text string, warned []string) {
+func ReadyText(r api.CheckReport) (text string, warnings []string) {
 	for _, c := range Problems(r.Checks) {
-		warning := strings.TrimPrefix(subjectOf(c)+": ", "--: ") // a check without a member gets no prefix
-		warned = append(warned, warning+term.Clean(c.ID))
+		prefix := strings.TrimPrefix(subjectOf(c)+": ", "--: ") // a check without a member gets no prefix
+		warnings = append(warnings, prefix+term.Clean(c.ID))
 	}
 
 	checkedAtStart := notAsked(r) // members that have not run their own checks yet
 	if len(r.Members) > situation.MaxListed {
-		return briefReadyText(r, checkedAtStart), warned
+		return briefReadyText(r, checkedAtStart), warnings
 	}
 
 	var ready []string
@@ -175,10 +176,10 @@ func ReadyText(r api.CheckReport) (text string, warned []string) {
 	if len(checkedAtStart) > 0 {
 		text += ", " + strings.Join(checkedAtStart, " ") + " checked at start"
 	}
-	if len(warned) > 0 {
-		text += ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + strings.Join(warned, ", ") + ")"
+	if len(warnings) > 0 {
+		text += ", " + humanize.Count(len(warnings), "warning", "warnings") + " (" + strings.Join(warnings, ", ") + ")"
 	}
-	return text, warned
+	return text, warnings
 }
 
 // NotReadyLines returns the closing summary for checks that block an upgrade.

@@ -74,7 +74,7 @@ type census struct {
 }
 
 // censusOf counts the members of s by version, state and zone, for the summary that replaces a large cluster's member
-// list. A member is in flight while it is being upgraded.
+// list.
 func censusOf(s *api.Status) census {
 	c := census{versions: counts{}, states: counts{}, zones: counts{}, doneIn: counts{}, busyIn: counts{}}
 	for _, m := range s.Members {
@@ -83,6 +83,7 @@ func censusOf(s *api.Status) census {
 		c.states[stateWord(s, &m)]++
 		c.zones[zone]++
 
+		// A member that is being upgraded is "in flight". Any other member that is unhealthy counts as silent.
 		inFlight := situation.InFlight(m.State)
 		switch {
 		case inFlight && !situation.Idle(*s):
@@ -92,6 +93,7 @@ func censusOf(s *api.Status) census {
 			c.silent++
 		}
 
+		// A member is done once it runs the new version and its turn is over.
 		onTarget := s.Run != nil && m.Version == s.Run.To
 		if onTarget && !inFlight {
 			c.doneIn[zone]++

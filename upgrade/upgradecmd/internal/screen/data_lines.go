@@ -29,7 +29,7 @@ func dataLines(v term.View, s *api.Status) (lines []string) {
 			text = term.Clean(m.ID) + ": " + text
 		}
 
-		// Abridged output shows only the first text, so the harmless outcome goes last.
+		// Brief output shows only the first text, so the members whose data was simply kept go last.
 		if v.Brief && m.Data.Outcome == tracking.DataKept {
 			harmless = append(harmless, text)
 		} else {
@@ -37,7 +37,7 @@ func dataLines(v term.View, s *api.Status) (lines []string) {
 		}
 	}
 
-	for _, text := range FirstOf(v, append(texts, harmless...)) {
+	for _, text := range FirstOf(v, append(texts, harmless...)) { // all texts, unless the output is brief
 		lines = append(lines, Row(v, "data", text)...)
 	}
 	return lines

@@ -190,14 +190,14 @@ func feedPlain(f *api.StatusFeed) []string {
 
 	addWait := func(key string, w *tracking.Waiting) {
 		lines = append(lines, key+"="+term.Clean(w.Reason)+timePair("until", w.Until)+"  "+term.Quote(w.Message))
-		if w == situation.FeedBlocked(*f) {
+		if w == situation.FeedBlocked(*f) { // this wait needs manual intervention
 			lines = append(lines, "todo  "+term.Clean(w.Do))
 		}
 	}
 	if f.Problem != nil {
 		addWait("feed-problem", f.Problem)
 	}
-	if f.Waiting != nil && !waitsForProblem(f) {
+	if f.Waiting != nil && !waitsForProblem(f) { // a wait for f.Problem would only repeat it
 		addWait("feed-waiting", f.Waiting)
 	}
 	return lines

@@ -48,14 +48,15 @@ func localCommand(v term.View, s *api.Status, id, name string, flags ...string) 
 		return line
 	}
 
-	// A binary with the same file name as this command's has the upgrade commands too, so the line starts with its path.
+	// If the server's binary has the same file name as this command's, it has the upgrade commands too. Then run it in
+	// place of the first word of the line.
 	thisBinary, arguments, _ := strings.Cut(line, " ")
 	if path.Base(serverPath) == path.Base(thisBinary) {
 		return shellquote.Join(term.Clean(serverPath)) + " " + arguments
 	}
 
 	// Any other binary may lack the upgrade commands, and is passed with --program.
-	programFlag := PutBackWords(serverPath)[1:] // without the word "put-back"
+	programFlag := PutBackWords(serverPath)[1:] // the words that follow "put-back"
 	return v.Hint(slices.Concat([]string{name}, programFlag, flags)...)
 }
 

@@ -8,8 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// HistoryText returns the output of the history command. Each run has a heading and a result line, plus one line each
-// for canary analysis, the cause of its alarm, interrupted work and a cancellation note.
+// HistoryText returns the output of the history command: a heading, the result and any details for each run.
 func HistoryText(runs []tracking.Ending) []string {
 	if len(runs) == 0 {
 		return []string{"No upgrade has ended yet."}
@@ -29,7 +28,9 @@ func HistoryText(runs []tracking.Ending) []string {
 
 		if a := e.Analysis; a != nil {
 			lines = append(lines, "  canary "+verdictText(*a)+": "+term.Clean(situation.Comparison(*a)))
-			if a.Verdict == tracking.VerdictDegraded && !a.Final { // a change on one route may not show in the figures
+
+			// Add the cause of the alarm, because a change on one route may not show in the comparison above.
+			if a.Verdict == tracking.VerdictDegraded && !a.Final {
 				lines = append(lines, "  "+term.Clean(a.Version+" "+a.Text))
 			}
 		}

@@ -151,11 +151,12 @@ const wideScreen = 120
 func memberTable(v term.View, s *api.Status, members []api.StatusMember) []string {
 	wide := v.Width >= wideScreen
 
-	// The zone takes the place of the role, which is the same for nearly all.
+	// If zones are shown, they take the column of the role, which is the same for nearly all members.
 	zonesMatter := situation.Large(s) || situation.Rollout(s).ByZone
 	showZones := zonesMatter && hasZones(s)
 	const roleColumn = 2
 
+	// Min holds the minimum widths of the columns, and Right the indexes of the right-aligned ones: here, FOR.
 	table := term.Table{Min: []int{1, 6, 6, 7, 20, 3}, Right: map[int]bool{5: true}}
 	heading := []string{"", "MEMBER", "ROLE", "VERSION", "STEP", "FOR", "UNTIL"}
 	if showZones {
@@ -164,7 +165,7 @@ func memberTable(v term.View, s *api.Status, members []api.StatusMember) []strin
 	if wide {
 		heading = append(heading, "PROCESS", "TRY", "REASON")
 		table.Min = append(table.Min, 8)
-		table.Right[8] = true
+		table.Right[8] = true // TRY
 	}
 	table.Add(heading...)
 

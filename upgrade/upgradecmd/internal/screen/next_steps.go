@@ -36,21 +36,22 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 	for i, step := range steps {
 		label := stepLabel(s, steps, i, stepIndent)
 		command, text := stepText(v, s, step)
-		local := step.Member != ""
+		local := step.Member != "" // the command must be run on that member's machine
 
 		switch {
 		case command == "": // a manual step
 			lines = append(lines, term.Wrap(label, stepIndent, text, v.Width)...)
-		case stepFitsLine(v, max(column, len(command)), text): // with the comment aligned
+		case stepFitsLine(v, max(column, len(command)), text): // one line, with the comment aligned
 			lines = append(lines, label+term.Pad(command, column)+stepCommentMark+text)
-		case stepFitsLine(v, len(command), text):
+		case stepFitsLine(v, len(command), text): // one line, with no space to align the comment
 			lines = append(lines, label+command+stepCommentMark+text)
 		case v.Brief && local && wrappedLocalStep:
-			// Omit this step, since a brief screen has space for only one such step.
+			// Omit this step. A brief screen has space for only one local step of several lines, and already has one.
 		case v.Brief && !conditional(s, step) && !partial(s, step):
-			// The command is safe to run without its comment.
+			// A brief screen omits the comment of a command that is safe to run without it.
 			lines = append(lines, commandLines(v, label, command)...)
 		default:
+			// The comment goes below the command.
 			const prefix = stepIndent + stepCommentMark
 			lines = slices.Concat(lines, commandLines(v, label, command), term.Wrap(prefix, prefix, text, v.Width))
 			if local {
@@ -185,11 +186,12 @@ func rescueLines(v term.View, s *api.Status) (lines []string) {
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	s.ObservedAt = v.Now // NeedsIntervention measures how long a wait has lasted up to this time
 
+	// If the operator has to act, show the first of the next steps, provided that it is manual and so has no command.
 	var manual []situation.Step
 	if situation.NeedsIntervention(&s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
 		manual = sit.Next[:1]
 	}
-	rescue := rescueSteps(&s, sit)
+	rescue := rescueSteps(&s, sit) // the recovery commands for a member that hangs
 
 	// The display treats a line of the full width as truncated, so wrap one column earlier.
 	narrow := v
@@ -200,7 +202,7 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	switch {
 	case v.Brief && anyCut(v, StepLines(narrow, &s, rescue)):
 		steps = slices.Concat(manual, []situation.Step{{Text: "run status for the next steps"}})
-	case !v.Brief && anyCut(v, rescueLines(v, &s)): // keepWhole has printed the commands above the display
+	case !v.Brief && anyCut(v, rescueLines(v, &s)): // the reporter has printed the full commands above the display
 		steps = slices.Concat(manual, []situation.Step{{Text: "see the command above"}})
 	case situation.Held(&s): // paused by canary analysis
 		steps = sit.Next

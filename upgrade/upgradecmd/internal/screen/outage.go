@@ -60,10 +60,11 @@ func times(n int) string {
 }
 
 // foundText returns the message that a watch has reconnected after the outage o, to follow the label "watching". It
-// mentions log lines that were lost or written meanwhile. It returns "" after a standalone server's planned restart
-// with no lines lost.
+// returns "" if there is nothing to say.
 func foundText(o Outage) string {
 	through := term.Clean(o.Through)
+
+	// o.Missed counts the log lines that are lost for good. A planned outage is the restart of a member.
 	switch {
 	case o.Planned && o.Missed > 0:
 		return fmt.Sprintf("again; %s no longer available", humanize.Count(o.Missed, "line", "lines"))
@@ -74,6 +75,8 @@ func foundText(o Outage) string {
 	}
 
 	text := "again through " + through + " after " + term.SpanText(o.Took)
+
+	// Mention the lost lines or else, in o.Follow, those that were written during the outage and are printed next.
 	switch {
 	case o.Missed > 0:
 		text += fmt.Sprintf("; %s no longer available", humanize.Count(o.Missed, "line", "lines"))

@@ -28,25 +28,26 @@ const (
 )
 
 // Line filters the event log of a large cluster's upgrade. It returns the line to print for l, and false if l is
-// suppressed. Cluster-wide events pass. Of the members' events, only the first few failures and reports of work that a
-// restart interrupted ("cut") pass, followed by a notice that more are hidden.
+// suppressed.
 func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	l.Text = ServerText(v, situation.WithoutFailureCount(l.Text))
 
 	switch l.Type {
 	case "wave.started", "member.done", "member.joined", "member.left", "member.caught-up":
-		return l, false
-	case "member.cut":
+		return l, false // routine progress
+	case "member.cut": // a restart has interrupted work; only the first few such lines pass
 		d.cuts++
 		return limitLines(l, d.cuts, "further cut work is not shown; --all shows each")
 	}
 
+	// Cluster-wide events always pass.
 	for _, clusterWide := range []string{"run.", "fleet.", "leader.", "canary."} {
 		if strings.HasPrefix(l.Type, clusterWide) {
 			return l, true
 		}
 	}
 
+	// Of the remaining events, only the first few failures pass.
 	if !isFailure(l) {
 		return l, false
 	}

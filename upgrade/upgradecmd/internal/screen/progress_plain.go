@@ -160,6 +160,8 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 	defer r.mu.Unlock()
 	now := time.Now()
 
+	// r.quarter is the quarter of the upload in progress at the last call, counted from 1. r.beat is the time of the
+	// last line about the upload.
 	firstCall := r.quarter == 0
 	if firstCall {
 		r.quarter = 1
@@ -171,23 +173,23 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 		return
 	}
 
-	quarter := sent*4/total + 1 // the one in progress, counted from 1
+	currentQuarter := sent*4/total + 1 // counted from 1, and 5 once everything is sent
 	switch {
-	case quarter > r.quarter:
-		r.quarter = quarter
+	case currentQuarter > r.quarter:
+		r.quarter = currentQuarter
 		r.beat = now
-		r.say(fmt.Sprintf("upload %d%%", (quarter-1)*25))
+		r.say(fmt.Sprintf("upload %d%%", (currentQuarter-1)*25))
 		if sent == total {
 			r.what = "staging"
 		}
-	case now.Sub(r.beat) >= uploadBeat && sent < total:
+	case now.Sub(r.beat) >= uploadBeat && sent < total: // a slow upload has had no line for a while
 		r.beat = now
 		r.say(fmt.Sprintf("upload %d%%", sent*100/total))
 	}
 }
 
 // Status logs what is new in s, which arrived at the local time heard: clock skew, the start or end of a wait, and
-// results of canary analysis. If that analysis has paused the upgrade (Held), it also prints the operator's options.
+// results of canary analysis.
 func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -203,17 +205,18 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	v := r.view(r.ahead)
 	r.reportWait(v, s.Waiting)
 
+	// Print a result of canary analysis only if it differs from the last one, r.canary.
 	news := canaryNews(v, &s)
 	if news != "" && news != r.canary {
 		r.say(canaryPlain(v, *s.Analysis))
-		if situation.Held(&s) {
+		if situation.Held(&s) { // the analysis has paused the upgrade, so list the operator's options
 			r.print(stepsPlain(v, &s, situation.Of(&s, v.Now).Next)...)
 		}
 	}
 	r.canary = news
 
 	if situation.Held(&s) {
-		r.what = "paused by canary analysis"
+		r.what = "paused by canary analysis" // for the heartbeat line
 	}
 }
 
@@ -255,7 +258,7 @@ func (r *plainReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	// o.Since identifies the outage. r.silence and r.noQuorum record it, so that each message is printed only once.
+	// Print the advice only once per outage: r.silence is the start time of the last outage that got it.
 	advice := SilentLines(r.view(r.ahead), &r.latest, time.Since(o.Since))
 	if advice != nil && r.silence != o.Since {
 		r.silence = o.Since
@@ -264,6 +267,7 @@ func (r *plainReporter) Lost(o Outage) {
 
 	switch {
 	case noQuorumText(o) != "" && r.noQuorum != o.Since:
+		// A lost quorum is also reported once per outage: r.noQuorum is the start time of the last one reported.
 		r.noQuorum = o.Since
 		r.say("connection lost: " + noQuorumText(o))
 	case o.Tries > 0:

@@ -230,7 +230,7 @@ func WatchLines(v term.View, s *api.Status) []string {
 		return briefScreen(v, s, head, tail, cmp.Or(v.Height, 24)-regionMargin-forOutageNotice)
 	}
 
-	// The members get the lines that remain.
+	// The members get the lines that remain, less one, but at least three.
 	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s))
 	limit := 0 // none, if the height is unknown
 	if v.Height > 0 {
@@ -301,12 +301,12 @@ func stopText(v term.View, s *api.Status) string {
 	return "Cancel: " + v.Hint("cancel")
 }
 
-// Line prints a transcript line, unless the live region already shows its content. A member's restart line is held
-// back, and printed only if that member fails before any later line is printed.
+// Line prints a transcript line, unless the live region already shows its content.
 func (r *ttyReporter) Line(l tracking.Line) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	// A routine line is not printed. A member's restart line is held back, in case that member then fails.
 	if routine(l.Type) {
 		if l.Type == "member.restarting" {
 			r.held[l.Member] = l
@@ -317,7 +317,8 @@ func (r *ttyReporter) Line(l tracking.Line) {
 	v := r.outv(r.ahead)
 	var lines []string
 
-	// r.last is the time of the last line printed. An older restart line would now appear out of order.
+	// Print a member's held restart line before its failure. That is in order only if the restart line is no older than
+	// the last line printed, whose time is r.last.
 	restart, held := r.held[l.Member]
 	if held && isFailure(l) && !restart.At.Before(r.last) {
 		delete(r.held, l.Member)
@@ -356,7 +357,7 @@ func (r *ttyReporter) Lost(o Outage) {
 
 	v := r.outv(r.ahead)
 
-	// o.Since identifies the outage. r.silence records it, so that the advice is printed only once.
+	// Print the advice only once per outage: r.silence is the start time of the last outage that got it.
 	advice := SilentLines(v, &r.latest, time.Since(o.Since))
 	if advice != nil && r.silence != o.Since {
 		r.silence = o.Since
@@ -368,7 +369,7 @@ func (r *ttyReporter) Lost(o Outage) {
 		return
 	}
 
-	if o.Single && o.Tries == 0 {
+	if o.Single && o.Tries == 0 { // the first call for a standalone server's restart
 		r.printAbove(note(v, "watching", o.Product+" is restarting; waiting for it")...)
 	}
 

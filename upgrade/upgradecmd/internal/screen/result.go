@@ -21,22 +21,22 @@ func EndingText(v term.View, s *api.Status) []string {
 
 // warningLines repeats the warnings that members have written to the transcript, each text once.
 func warningLines(v term.View, s *api.Status) (lines []string) {
-	var texts []string
-	members := map[string][]string{}
+	var texts []string // in order of first appearance
+	membersByText := map[string][]string{}
 	for _, l := range s.Transcript.Lines {
 		if l.Type != "member.warning" {
 			continue
 		}
-		if members[l.Text] == nil {
+		if membersByText[l.Text] == nil {
 			texts = append(texts, l.Text)
 		}
-		members[l.Text] = append(members[l.Text], term.Clean(l.Member))
+		membersByText[l.Text] = append(membersByText[l.Text], term.Clean(l.Member))
 	}
 
 	for _, text := range texts {
 		who := ""
 		if !situation.Single(s) {
-			who = NamesOf(s, slices.Compact(members[text]), " ") + ": "
+			who = NamesOf(s, slices.Compact(membersByText[text]), " ") + ": "
 		}
 		lines = append(lines, Row(v, "warn", who+term.Clean(text))...)
 	}

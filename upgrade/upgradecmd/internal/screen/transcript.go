@@ -33,9 +33,9 @@ func recentLines(v term.View, s *api.Status) []string {
 	return lines
 }
 
-// lineText formats a line of the upgrade's event log for a terminal, as time, member, event and text after the prefix
-// first. A long line is wrapped with a hanging indent.
-func lineText(v term.View, first string, l tracking.Line) []string {
+// lineText formats a line of the upgrade's event log for a terminal: margin, and then the time, member, event and text.
+// A long line is wrapped with a hanging indent.
+func lineText(v term.View, margin string, l tracking.Line) []string {
 	member := term.Clean(l.Member)
 	if member == "" {
 		member = "--"
@@ -56,14 +56,14 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 	if l.At.IsZero() {
 		clock = term.Pad("", len(time.TimeOnly))
 	}
-	prefix := first + fmt.Sprintf("%s  %s  %s ", clock, term.Pad(member, 2), term.Pad(word, 12))
+	prefix := margin + fmt.Sprintf("%s  %s  %s ", clock, term.Pad(member, 2), term.Pad(word, 12))
 	if !v.Brief {
 		return term.Wrap(prefix, strings.Repeat(" ", len(prefix)), text, v.Width)
 	}
 
-	// An abridged screen has two lines at most, and wrapping between words leaves some of their columns unused.
+	// A brief screen gives each event two lines at most, so shorten the text to fit.
 	const hang = "          "
-	const unused = 10
+	const unused = 10 // the columns allowed for what wrapping between words leaves empty
 	space := max(2*v.Width-len(prefix)-len(hang)-unused, idWidth)
 	lines := term.Wrap(prefix, hang, term.CutMiddle(text, space), v.Width)
 	return lines[:min(len(lines), 2)]

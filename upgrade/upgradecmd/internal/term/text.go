@@ -163,15 +163,15 @@ func Cut(s string, n int) string {
 	var kept strings.Builder
 	columnsLeft := n - len(mark)
 	inSequence := false
-	coloured := false
+	coloured := false // some color sequence has been copied
 	for _, r := range s {
 		switch {
 		case r == '\x1b':
 			inSequence = true
 			coloured = true
 		case inSequence:
-			inSequence = r != 'm'
-		case columnsLeft == 0:
+			inSequence = r != 'm' // "m" ends the sequence
+		case columnsLeft == 0: // r is the first visible character that does not fit
 			if coloured {
 				mark += SGRReset // the original reset may be cut off
 			}
