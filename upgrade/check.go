@@ -2,24 +2,19 @@ package upgrade
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Check tests the prerequisites of an upgrade on every member and for the cluster as a whole. It uses the archive that
@@ -198,152 +193,4 @@ func noteExcluded(checks []Check, id string, ids []string) {
 			check.Title = strings.TrimSuffix(check.Title, ".") + ", not counting " + strings.Join(ids, " ") + "."
 		}
 	}
-}
-
-// checkIdle checks that no other run, staged archive or rolling restart blocks an upgrade to rel. opt.Head is set if
-// the request is about an archive that has yet to be uploaded, rather than the staged one.
-func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
-	run := &v.Run
-	check := Check{
-		ID:       api.CheckIdle,
-		Member:   v.Self,
-		Severity: Blocker,
-		Result:   Pass,
-		Title:    "no other run is in progress",
-		At:       v.Now,
-	}
-
-	if run.Fleet.Halted != "" && run.Status != tracking.Working {
-		waiting := v.Waiting()
-		check.Severity = Warning
-		check.Result = Fail
-		check.Title = "The fleet is halted: " + waiting.Message + "."
-		check.Fix = Fix{Text: waiting.Do}
-		return check
-	}
-	if run.Restart.InProgress() {
-		check.Result = Fail
-		check.Title = "A " + situation.RestartName(run.Restart) + " is in progress."
-		check.Fix = Fix{Text: "wait until it has ended, or cancel it"}
-		return check
-	}
-
-	// The check passes if the recorded run has staged this very release, or is replaced by the upload.
-	if whyPasses := whyRunIsNoObstacle(v, opt, rel); whyPasses != "" {
-		check.Title = whyPasses
-		return check
-	}
-	remedy, blocks := blockingRunRemedy(run, opt)
-	if !blocks {
-		return check
-	}
-
-	// The recorded run blocks the upgrade.
-	check.Result = Fail
-	if run.Wish == tracking.Cancel { // the run is already being cancelled, so the operator only has to wait
-		refusal := refuseCancelling(run)
-		check.Title = refusal.Message + "."
-		check.Fix.Text = refusal.Remedy
-		return check
-	}
-	check.Title = describeBlockingRun(run)
-	check.Fix.Text = remedy
-	return check
-}
-
-// whyRunIsNoObstacle returns an explanation for the operator if the recorded run has already staged rel, or if the
-// upload that opt describes replaces that run. Otherwise it returns "".
-func whyRunIsNoObstacle(v *decide.View, opt CheckOptions, rel *archive.Release) string {
-	run := &v.Run
-	sameArchive := rel != nil && string(rel.Sums) == run.Archive.Sums
-	isUpload := opt.Head != nil
-	switch {
-	case sameArchive && run.Status == tracking.Staged:
-		return "it is already staged"
-	case isUpload && v.Replaceable():
-		return "no member is serving, so the upgrade to " + decide.Title(run.Archive) + " is cancelled for this one"
-	case isUpload && replaces(opt.Replace, run):
-		return decide.Title(run.Archive) + " is staged, and will be replaced"
-	}
-	return ""
-}
-
-// blockingRunRemedy reports whether the status of run blocks the request opt, and what the operator can do about that.
-// A run in progress blocks every request, and a staged archive only the upload of another.
-func blockingRunRemedy(run *tracking.Run, opt CheckOptions) (remedy string, blocks bool) {
-	isUpload := opt.Head != nil
-	switch {
-	case run.Status == tracking.Working:
-		return "wait until it has ended, or cancel it", true
-	case isUpload && run.Status == tracking.Staged:
-		return "start it, or remove it with unstage", true
-	case isUpload && run.Status == tracking.Staging:
-		return "wait until it is staged, or remove it with unstage", true
-	}
-	return "", false
-}
-
-// describeBlockingRun returns a sentence about r and the operator who began it, for a request that r blocks.
-func describeBlockingRun(r *tracking.Run) string {
-	switch r.Status {
-	case tracking.Staged:
-		return decide.Title(r.Archive) + " is already staged" + decide.By(r.By) + "."
-	case tracking.Staging:
-		return decide.Title(r.Archive) + " is being staged" + decide.By(r.By) + "."
-	}
-
-	what := "An upgrade"
-	if r.Kind == tracking.KindRollback {
-		what = "A rollback"
-	}
-	return fmt.Sprintf("%s to %s is already running, started%s at %s.",
-		what, decide.Title(r.Archive), decide.By(r.By), r.Started.UTC().Format("15:04 UTC"))
-}
-
-// checkOlder returns a warning if version next is older than a running version, or than the fleet's data requires. The
-// release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
-func checkOlder(v *decide.View, report CheckReport, next string) []Check {
-	warning := func(memberID, title string) []Check {
-		return []Check{{
-			ID:        api.CheckOlder,
-			Member:    memberID,
-			Severity:  Warning,
-			Skippable: true,
-			Result:    Fail,
-			At:        v.Now,
-			Title:     title,
-			Why:       "an older binary may not read the data of a newer one",
-			Fix:       Fix{Text: "continue only if you intend to downgrade"},
-		}}
-	}
-
-	members := append([]MemberBrief{{ID: v.Self, Version: report.Version}}, report.Members...)
-	if newest := newestMemberAbove(members, next); newest.Version != "" {
-		return warning(newest.ID, fmt.Sprintf("%s is older than %s, which is running.", next, newest.Version))
-	}
-	if needed := v.Run.Fleet.Oldest; needed != "" && isOlder(next, needed) {
-		return warning(v.Self, fmt.Sprintf("%s is older than %s, which the shared data need.", next, needed))
-	}
-	return nil
-}
-
-// newestMemberAbove returns the member with the newest version of those that are newer than floor, or the zero value if
-// there is none.
-func newestMemberAbove(members []MemberBrief, floor string) (newest MemberBrief) {
-	for _, member := range members {
-		if !isOlder(floor, member.Version) {
-			continue
-		}
-		order, _ := version.Compare(member.Version, newest.Version)
-		if newest.Version == "" || order > 0 {
-			newest = member
-		}
-	}
-	return newest
-}
-
-// isOlder reports whether the versions a and b can be compared, and a precedes b.
-func isOlder(a, b string) bool {
-	order, ok := version.Compare(a, b)
-	return ok && order < 0
 }

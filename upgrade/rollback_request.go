@@ -3,11 +3,7 @@ package upgrade
 import (
 	"context"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
-
-	shellquote "github.com/kballard/go-shellquote"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -167,32 +163,6 @@ func refuseRollbackAfterCommit(run *tracking.Run) error {
 		Remedy: "build the older code as a newer release, and install that"}
 }
 
-// checkRollbackTarget returns nil if there is a version to roll back to, it is the version wanted, and it can read the
-// data. wanted is "" if the operator has named no version.
-func (o *Orchestrator) checkRollbackTarget(ctx context.Context, v *decide.View, wanted string) error {
-	target := v.RollbackPlan()
-	switch {
-	case target.To == "" && len(target.ByName) > 0:
-		// The only candidate is a release that was rolled back, which the operator has to name.
-		return &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
-			Message: "the only version to roll back to is " + target.ByName[0] + ", which was rolled back",
-			Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(target.ByName[0])}
-	case target.To == "":
-		why := "no member keeps a version that ran on all of them before " + v.Local.Version
-		return o.refuseNoPrevious(ctx, v, why)
-	case wanted == "" && v.LeadsForward(target.To):
-		// The target would be a step forward, which the operator has to ask for by name too.
-		return &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
-			Message: target.To + " is not older than the running version, and may be a release that was rolled back",
-			Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(target.To)}
-	}
-
-	if err := requireTarget(wanted, target.To); err != nil {
-		return err
-	}
-	return v.Unreadable(target.To)
-}
-
 // endHeldRollback cancels a rollback that an alarm has paused, if opt.To names the version that this rollback was
 // leaving.
 func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions) error {
@@ -215,16 +185,6 @@ func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions)
 		step := v.FailRun(run, "", reasons.Cancelled, "cancelled"+decide.By(opt.By))
 		return &step.Run, nil
 	})
-}
-
-// requireTarget returns a refusal if the caller has named a version, wanted, that differs from the rollback target to.
-func requireTarget(wanted, to string) error {
-	if wanted == "" || wanted == to {
-		return nil
-	}
-	return &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
-		Message: fmt.Sprintf("the rollback target is now %s, not %s", to, wanted),
-		Remedy:  "look at the status, and try again if " + to + " is what you want"}
 }
 
 // refuseCancelling returns the refusal for a request that must wait until r has been cancelled.
@@ -264,59 +224,4 @@ func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 		run.RollbackOf = installed.Run
 	}
 	return run
-}
-
-// refuseNoPrevious returns the refusal for a rollback that has no target. The reason is more specific if the binary
-// kept for a rollback is identical to the running one.
-func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v *decide.View, why string) *Refusal {
-	no := &Refusal{Kind: NotReady, Reason: reasons.NoPrevious, Member: o.self,
-		Message: "there is nothing to roll back to: " + why,
-		Remedy:  "build the older code as a newer release, and install that"}
-	if d, err := o.binaries.PreviousDigest(ctx); err == nil && string(d) == v.Local.Digest {
-		no.Reason = reasons.PreviousIsRunning
-		no.Message = fmt.Sprintf("%s keeps only the running binary: %s", o.self, why)
-	}
-	return no
-}
-
-// checkRollback asks every reachable member whether it can perform the rollback r, before r is written to the record.
-// It returns this member's result, and a refusal if a member that is not excluded cannot.
-func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run,
-	request decide.Launch) (tracking.Checked, error) {
-	// Check this member and the others concurrently.
-	var refusals []*Refusal
-	var othersErr error
-	var others sync.WaitGroup
-	others.Go(func() { refusals, othersErr = o.peers.CheckRollback(ctx, v, r.Archive.Version, request) })
-	own, ownRefusal := o.checker.ForRollback(ctx, &v, &r, request.Skip)
-	others.Wait()
-
-	if ownRefusal != nil {
-		refusals = slices.Insert(refusals, 0, ownRefusal)
-	}
-	if err := v.CheckRollbackExclusions(refusals, request.Forget); err != nil {
-		return own, err
-	}
-	return own, othersErr
-}
-
-// requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is
-// missing from answers. That member may have restarted into the new version since its last report, which would change
-// the rollback target. answers is nil if members cannot be queried.
-func requireVersions(v *decide.View, answers map[string]PeerReport, excluded []string) error {
-	failedUpgrade := v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed
-	if answers == nil || !failedUpgrade || v.AnyRuns(v.RunVersion()) {
-		return nil
-	}
-
-	for _, m := range v.Without(excluded).Members {
-		id := string(m.ID)
-		answered := id == v.Self || answers[id].Member != ""
-		if m.Healthy && !answered {
-			return &Refusal{Kind: NotReady, Reason: reasons.MemberUnhealthy, Member: id,
-				Message: id + " has not reported its version, which determines the rollback target",
-				Remedy:  "try again; if this persists, check the log of " + id + ", and that the members reach each other"}
-		}
-	}
-	return nil
 }

@@ -2,17 +2,11 @@ package upgrade
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"fmt"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -177,34 +171,6 @@ func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request d
 	return &run, nil
 }
 
-// chooseRollbackMembers finds out which members can take part in a rollback, and returns v and request adjusted to
-// that. It returns an error if the rollback cannot start with those members.
-func (l *launcher) chooseRollbackMembers(ctx context.Context, v decide.View,
-	request decide.Launch) (decide.View, decide.Launch, error) {
-	// Find the members that respond, although the membership still reports them as unhealthy.
-	unseen := l.o.probeUnhealthy(ctx, &v, peer.IsNotReady)
-	if len(unseen) > 0 {
-		// Those that have only stopped applying the log count as healthy, since the rollback may fix them.
-		l.o.progress.CountStalled(ctx, &v, unseen)
-	}
-
-	// Leave out the member whose absence a drain has reserved.
-	v, request, blockedByDrain := v.LeaveOutHolder(request)
-	if blockedByDrain != nil {
-		// The rollback cannot do without that member. Refuse it, but hold back the next drain, so that the operator can
-		// repeat the request first.
-		if err := l.o.rolling.MakeWay(ctx, request.By); err != nil {
-			return v, request, err
-		}
-		return v, request, blockedByDrain
-	}
-
-	if err := v.Startable(request); err != nil {
-		return v, request, l.retryIfUnseen(ctx, &v, unseen, err)
-	}
-	return v, request, nil
-}
-
 // noteNewRun records, as the result of an attempt in the state v, the ID of the run to write and the members to nudge
 // afterwards. excluded lists the members that the run leaves out.
 func (l *launcher) noteNewRun(v *decide.View, id string, excluded []string) {
@@ -215,11 +181,6 @@ func (l *launcher) noteNewRun(v *decide.View, id string, excluded []string) {
 	if v.Run.Status == tracking.None || !v.Fleet {
 		l.result.nudge = v.Without(withoutHealthy(v, excluded)).Members
 	}
-}
-
-// withoutHealthy returns a copy of ids without the members that are healthy in v.
-func withoutHealthy(v *decide.View, ids []string) []string {
-	return slices.DeleteFunc(slices.Clone(ids), v.Healthy)
 }
 
 // retryIfUnseen handles err, the reason why no run can start in the state v. If that is the health of the members and
@@ -268,65 +229,6 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decid
 	return run, nil
 }
 
-// planNewRun returns the plan for run, with all options of request and their defaults. It also sets run.Fetch. It
-// refuses a plan that differs from the one that the operator has reviewed, or that exceeds MaxDown.
-func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release archive.Verified,
-	request *decide.Launch) (tracking.Plan, error) {
-	// A retry defaults to the waves of the run that it repeats.
-	defaults := o.c.Rollout
-	if run.RetryOf != "" {
-		defaults = v.Run.Rules.Rollout
-	}
-
-	// An upgrade fetches its archive by wave if it was staged that way.
-	defaults.FetchByWave = v.FetchesByWave() && run.Kind != tracking.KindRollback
-	if defaults.FetchByWave {
-		run.Fetch = tracking.Fetch{Of: run.ID, Takeover: v.Run.Fetch.Takeover}
-	}
-
-	plan := o.plan(v, release.Release(), rollout.Resolve(request.Rollout, defaults))
-	if request.Plan != "" && request.Plan != plan.ID {
-		return plan, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
-			Message: fmt.Sprintf("plan %s is out of date; the current plan is %s", request.Plan, plan.ID),
-			Remedy:  "review the current plan and start that one"}
-	}
-	if err := v.WithinMaxDown(plan.Rules.Rollout, request.By); err != nil {
-		return plan, err
-	}
-
-	// Add the request's other options, with their defaults.
-	o.completeRequest(request, &v.Run.Rules, run.Kind)
-	request.ApplyTo(&plan)
-	return plan, nil
-}
-
-// checkNewRun returns this member's check result if the members can perform run. Otherwise it returns a refusal, or
-// record.ErrRetry if the recorded run has changed during the checks.
-func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
-	request decide.Launch) (tracking.Checked, error) {
-	if request.PauseAfter > 0 {
-		if err := o.peers.RequirePauseAfter(ctx, v.Without(request.Forget)); err != nil {
-			return tracking.Checked{}, err
-		}
-	}
-
-	checked, err := o.runChecks(ctx, v, run, release, request)
-	if err == nil { // the checks have passed, and the member IDs must still fit in the stored plan
-		return checked, v.Plannable(checked)
-	}
-
-	// The checks may have failed because the archive was removed meanwhile.
-	if o.runHasChanged(ctx, &v.Run) {
-		return tracking.Checked{}, record.ErrRetry
-	}
-
-	// Notify the application if the new binary of an upgrade has failed its probe.
-	if run.Kind != tracking.KindRollback {
-		o.events.Refused(ctx, &v.Run, err)
-	}
-	return tracking.Checked{}, err
-}
-
 // completeRequest fills in the options that a request for a run of this kind takes from elsewhere: a retry from the
 // rules of the failed run, and a new upgrade from the Config.
 func (o *Orchestrator) completeRequest(request *decide.Launch, failed *tracking.Rules, kind string) {
@@ -353,167 +255,7 @@ func (o *Orchestrator) runHasChanged(ctx context.Context, seen *tracking.Run) bo
 	return current.ID != seen.ID || current.Status != seen.Status
 }
 
-// markStarted puts run into the Working state, and records who has started it and how. probedVersion is the version
-// that this member's checks have found.
-func markStarted(v *decide.View, run *tracking.Run, request *decide.Launch, plan *tracking.Plan, probedVersion string) {
-	// The operator who staged the archive need not repeat the reason.
-	note := request.Note
-	stagedNote := run.Note()
-	sameOperator := run.By == request.By && stagedNote.LocalUser == note.LocalUser
-	if sameOperator && note.Reason == "" {
-		note.Reason = stagedNote.Reason
-	}
-	run.SetNote(tracking.RunNote{Of: run.ID, By: request.By, Note: note})
-
-	run.Status = tracking.Working
-	run.Started = v.Now
-	run.By = request.By
-	run.Overrides = request.Skip
-	run.Plan = plan.ID
-	run.Forgotten = plan.Forgotten
-	run.Restart = v.Reservation()
-	run.Superseded = ""
-
-	// Prefer the binary's own spelling of its version.
-	if run.Archive.Version == "" || version.Same(run.Archive.Version, probedVersion) {
-		run.Archive.Version = probedVersion
-	}
-
-	run.Add(v.Now, "", "run.started", decide.StartLine(run))
-	for _, text := range v.Staying(run) {
-		run.Add(v.Now, "", "run.note", text)
-	}
-}
-
-// newRun returns the initial value of the requested upgrade, retry or rollback, and the verified release to install. A
-// rollback has no release.
-func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
-	request decide.Launch) (tracking.Run, archive.Verified, error) {
-	run := o.draftRequestedRun(v, request)
-
-	if run.Kind == tracking.KindRollback {
-		var err error
-		if v.Run.Status == tracking.None {
-			// While nothing is staged, a member may still lack this library. So ask them all, as an upload does.
-			const noSpaceNeeded = 0
-			err = o.peers.RequireAnswer(ctx, v.Without(request.Forget), noSpaceNeeded)
-		}
-		return run, archive.Verified{}, err
-	}
-
-	// This is an upgrade. Its release must be valid and trusted, but the run is filled in either way.
-	release, releaseErr := o.staging.Release(ctx, &v.Run)
-	if releaseErr == nil {
-		releaseErr = o.trust.Admit(&v.Run, release)
-	}
-
-	run.From = v.UpgradeFrom(run.Archive.Version)
-	if !request.Retry { // a retry keeps the versions that the first attempt has noted
-		run.Ran = v.RanAtStart()
-		o.noteLastGood(ctx, *v, &run)
-	}
-	return run, release, releaseErr
-}
-
-// draftRequestedRun returns the run that request asks for, with its ID, kind and target: a retry of the failed run in
-// v, a new rollback, or the staged upgrade.
-func (o *Orchestrator) draftRequestedRun(v *decide.View, request decide.Launch) tracking.Run {
-	old := &v.Run
-	continuesRollback := request.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
-
-	var run tracking.Run
-	switch {
-	case request.Retry || continuesRollback:
-		// Keep the target and the origin of the failed run.
-		run = tracking.Run{
-			RetryOf:    old.ID,
-			Origin:     old.Chain(),
-			RollbackOf: old.RollbackOf,
-			Kind:       old.Kind,
-			Archive:    old.Archive,
-			Staged:     old.Staged,
-			From:       old.From,
-		}
-	case request.Rollback:
-		run = o.newRollbackRun(v)
-	default:
-		run = v.Draft() // the staged run, with its ID
-	}
-
-	// A retry or rollback has no ID yet. As a new run, it takes over the fields that outlive any one run.
-	if run.ID == "" {
-		run.ID = runID()
-		run.Takeover = old.Takeover
-		run.Leader = old.Leader
-		run.Boot = old.Boot
-		run.Rev = old.Rev
-		run.Extra = old.Extra
-		run.Ran = old.Ran
-		run.Rejected = v.Rejected()
-		run.Fleet = old.Fleet
-	}
-	return run
-}
-
-// runChecks tests the prerequisites of the new run, and returns this member's summary of them. It returns a refusal if
-// a blocking check fails on any member, unless the run is in a fleet and would simply skip this member.
-func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
-	request decide.Launch) (tracking.Checked, error) {
-	if run.Kind == tracking.KindRollback {
-		return o.checkRollback(ctx, *v, *run, request)
-	}
-
-	ownSummary, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
-	if skipsFailingMember(v, checks, run.Rules.Rollout) {
-		// This member fails a check. Return only the version, so that the run finds the failure again and skips it.
-		return tracking.Checked{Version: ownSummary.Version}, nil
-	}
-
-	// Add the checks of all members that take part.
-	members := v.Without(request.Forget).Members
-	checks = append(checks, o.peers.CheckReady(ctx, members, request.Skip)...)
-
-	certificates := o.peers.CheckCertificates(ctx, members, o.longestRun(v))
-	precheck.Skip(certificates, request.Skip)
-	checks = append(checks, certificates...)
-
-	return ownSummary, precheck.Refuse(checks)
-}
-
-// skipsFailingMember reports whether this member's checks have a blocking failure, and a fleet's run with these waves
-// would skip the member for it.
-func skipsFailingMember(v *decide.View, checks []Check, waves tracking.Rollout) bool {
-	if precheck.Refuse(checks) == nil {
-		return false // nothing blocks the run
-	}
-
-	doesNotStart := func(check Check) bool { return check.ID == precheck.Starts && check.Result == Fail }
-	if slices.ContainsFunc(checks, doesNotStart) {
-		return false // a binary that does not start is always refused
-	}
-
-	excused := v.ExcuseMembers(slices.Clone(checks), waves)
-	return precheck.Refuse(excused) == nil
-}
-
 // longestRun returns how long a run takes if each member of v uses all its time.
 func (o *Orchestrator) longestRun(v *decide.View) time.Duration {
 	return o.c.MemberTimeout * time.Duration(len(v.Members))
-}
-
-// runID returns a new random ID for a run or a rolling restart.
-func runID() string {
-	var random [8]byte
-	rand.Read(random[:])
-	return decide.RunID(random)
-}
-
-// noteLastGood keeps the last good release if the upgrade r replaces one under an alarm. The members are asked, because
-// the record lacks the alarms of a bake time.
-func (o *Orchestrator) noteLastGood(ctx context.Context, v decide.View, r *tracking.Run) {
-	if len(r.Ran) < 2 {
-		return
-	}
-	v.Reports = maps.Clone(v.Reports) // the answers must not change the plan
-	decide.KeepLastGood(r, o.alarms(&v, o.askVersions(ctx, &v)))
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -124,4 +126,44 @@ func countMember(status *Status, member *StatusMember, runStatus tracking.Status
 	case tracking.Skipped:
 		status.Progress.Skipped++
 	}
+}
+
+// addMembersToStatus describes each member of v in status, and counts their versions and their progress.
+func (o *Orchestrator) addMembersToStatus(ctx context.Context, v *decide.View, status *Status, poll *memberPoll) {
+	// A fleet stores the readiness of its members in the record, so only a cluster has to be asked.
+	if !v.Fleet {
+		poll.unready = append(poll.unready, o.peers.Unready(ctx, *v, poll.reports, o.health)...)
+	}
+
+	for i := range v.Members {
+		member := o.memberStatus(ctx, v, i, poll)
+		status.Members = append(status.Members, member)
+		countMember(status, &member, v.Run.Status)
+	}
+	o.addOutputs(ctx, v, status.Members, poll.reports)
+}
+
+// A memberPoll holds what Status has learned about the members by asking them.
+type memberPoll struct {
+	listed     []cluster.Member // as the membership has reported them, before any was asked
+	inContact  bool             // the membership has reported some member as healthy
+	unready    []string         // the members that respond, but are not ready
+	duplicated []string         // the IDs that several servers share
+	reports    map[string]PeerReport
+
+	// dueCertificates waits for the expiry of each certificate whose renewal is overdue, by member ID.
+	dueCertificates func() map[string]*time.Time
+}
+
+// pollMembers asks the members for their state, and updates their health and their reports in v.
+func (o *Orchestrator) pollMembers(ctx context.Context, v *decide.View) *memberPoll {
+	poll := &memberPoll{
+		listed:    v.Members,
+		inContact: slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy }),
+	}
+	poll.unready = o.probeUnhealthy(ctx, v, peer.IsReady)
+	poll.dueCertificates = o.peers.DueCertificates(ctx, v.Members)
+	poll.reports = o.askVersions(ctx, v)
+	poll.duplicated = v.Duplicates()
+	return poll
 }

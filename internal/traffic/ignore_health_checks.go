@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"context"
 	"net/http"
 	"strings"
 )
@@ -33,4 +34,33 @@ func isHealthCheck(r *http.Request) bool {
 		return true
 	}
 	return agent == "Envoy/HC" || strings.HasPrefix(agent, "Amazon-Route53-Health-Check-Service")
+}
+
+// Ignore withdraws the request of ctx from all counts. The library's own handlers call it first.
+func Ignore(ctx context.Context) { withdraw(ctx) }
+
+// Internal marks the Handler of an http.Server that has no clients of the application. Connections that fail on that
+// server do not count as dropped.
+type Internal struct{ http.Handler }
+
+// HealthCheck excludes the request of ctx from the counts, as a health check. It then only shows that the server is
+// reachable (Sample.Reached).
+func HealthCheck(ctx context.Context) {
+	if m := withdraw(ctx); m != nil {
+		m.Reach()
+	}
+}
+
+// withdraw removes the request of ctx from the counts, and returns its Meter. It returns nil if ctx has no request, or
+// if the result was already counted.
+func withdraw(ctx context.Context) *Meter {
+	c, ok := ctx.Value(callKey{}).(*call)
+	if !ok {
+		return nil
+	}
+	if c.settled.Swap(true) {
+		return nil
+	}
+	c.withdraw()
+	return c.meter
 }

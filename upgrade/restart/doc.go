@@ -130,10 +130,12 @@
 //     longlived_connections.go has the policy for clients that never do, and event_streams.go distinguishes streams
 //     from downloads. attached_stops.go runs a server's own stop functions, and keep_during_stop.go preserves the
 //     sockets that they close. wait_for_transfers.go selects the long requests for which the upgrade engine waits
-//     before it drains, and transfer_progress.go measures them.
+//     before it drains, and transfer_progress.go measures them. drain_idle_connections.go closes idle connections,
+//     and drain_warnings.go predicts what would block a drain.
 //   - Passing sockets: pass_sockets_unix.go lists the files for the next binary. exec_unix.go, successor_unix.go (for a
 //     hand-over) and lend_to_watchdog_unix.go (for the watchdog) transfer them. inherit_sockets.go receives them, and
-//     match_address.go finds the one that the application requests.
+//     match_address.go finds the one that the application requests. socket_activation.go takes over those of a
+//     service manager.
 //   - Supervisors: systemd_restart_policy.go checks whether systemd restarts the server; supervisor_detection.go,
 //     openrc.go and supervisord.go check the others. Package internal/supervisor recognizes their processes.
 //   - Hand-overs: retire_unix.go lets the old process finish its work, oom.go protects it from the OOM killer, and

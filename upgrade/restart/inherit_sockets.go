@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
@@ -16,24 +14,6 @@ import (
 // valid for one process only: the same process after an exec, or the new process of a hand-over. [New] removes it from
 // the environment.
 const Variable = "LEADERLAST_SOCKETS"
-
-// Variables of the service manager's protocol, sd_listen_fds(3).
-const (
-	listenPID     = "LISTEN_PID"
-	listenPIDFDID = "LISTEN_PIDFDID"
-	listenFDs     = "LISTEN_FDS"
-	listenNames   = "LISTEN_FDNAMES"
-
-	firstFD = 3
-)
-
-// Variables of systemd that name the main process, sd_watchdog_enabled(3) and
-// systemd.exec(5).
-const (
-	watchdogUsec = "WATCHDOG_USEC"
-	watchdogPID  = "WATCHDOG_PID"
-	execPID      = "SYSTEMD_EXEC_PID"
-)
 
 // An inheritedState is the value of Variable.
 type inheritedState struct {
@@ -172,50 +152,6 @@ func (s *Sockets) inheritFromPredecessor() {
 	s.activate(len(state.Manager), state.Manager)
 }
 
-// inheritFromManager takes over the sockets that a service manager has described in LISTEN_FDS.
-func (s *Sockets) inheritFromManager() {
-	pid := startup.Getenv(listenPID)
-	fds := startup.Getenv(listenFDs)
-	names := startup.Getenv(listenNames)
-	removedByApp := os.Getenv(listenFDs) == "" // the application has unset it since the start
-	for _, variable := range []string{listenPID, listenPIDFDID, listenFDs, listenNames} {
-		startup.Unsetenv(variable)
-	}
-	if fds == "" {
-		return
-	}
-
-	warn := func(what string) { s.c.Logger.Warn("restart: "+what, listenPID, pid, listenFDs, fds) }
-	if pid != strconv.Itoa(os.Getpid()) {
-		warn("the sockets of the service manager are for another process, and this one opens its own")
-		return
-	}
-
-	if count, err := strconv.Atoi(fds); err == nil {
-		s.activate(count, strings.Split(names, ":"))
-		if len(s.activated) >= count {
-			return
-		}
-	}
-
-	// Some of the sockets are missing. If the application has taken them itself, the checks of an upgrade warn of that.
-	if removedByApp {
-		s.activationLost = true
-		return
-	}
-	warn("the service manager has not passed the sockets that it names, and this process opens its own")
-}
-
-// checkWatchdog logs a warning if WATCHDOG_PID names another process, because the application then sends no keep-alives
-// to systemd.
-func (s *Sockets) checkWatchdog() {
-	pid := startup.Getenv(watchdogPID)
-	if startup.Getenv(watchdogUsec) != "" && pid != "" && pid != strconv.Itoa(os.Getpid()) {
-		s.c.Logger.Warn("restart: the watchdog of the service manager is for another process, "+
-			"and this one sends it no keep-alives; if a script starts the server, use exec", watchdogPID, pid)
-	}
-}
-
 // isRecipient reports whether l, the description of inherited sockets from the environment, was meant for this process
 // rather than an ancestor. After a hand-over it also takes over the connection to the old process, and sets s.parent.
 func (s *Sockets) isRecipient(l *inheritedState) bool {
@@ -230,38 +166,6 @@ func (s *Sockets) isRecipient(l *inheritedState) bool {
 	s.parent.pid = cmp.Or(l.Elder, l.PID)
 	takeOverVariables()
 	return true
-}
-
-// takeOverVariables sets systemd's PID variables to this process, which replaces the old one as the main process.
-func takeOverVariables() {
-	pid := strconv.Itoa(os.Getpid())
-	if startup.Getenv(watchdogUsec) != "" {
-		startup.Setenv(watchdogPID, pid)
-	}
-	if startup.Getenv(execPID) != "" {
-		startup.Setenv(execPID, pid)
-	}
-}
-
-// activate takes over the n sockets that the service manager has passed (socket activation), with the given names.
-func (s *Sockets) activate(n int, names []string) {
-	for i := range n {
-		if !isInheritedFD(firstFD + i) {
-			break // the numbers have no gaps
-		}
-		h := adopt(firstFD + i)
-		if h == nil {
-			break
-		}
-
-		h.manager = true
-		h.name = "unknown" // the default name in sd_listen_fds_with_names
-		if i < len(names) && names[i] != "" {
-			h.name = names[i]
-		}
-		h.inspect()
-		s.activated = append(s.activated, h)
-	}
 }
 
 // An instant is a point in time that remains meaningful in another process on the same machine.

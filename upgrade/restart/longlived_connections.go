@@ -1,18 +1,9 @@
 package restart
 
 import (
-	"cmp"
-	"context"
-	"fmt"
-	"net"
 	"net/http"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // Never is a value for [Config.CloseAfter] with which a drain closes no long-lived connection. It waits for the clients
@@ -146,112 +137,4 @@ func (s *Sockets) closeOverdue(t *tracker) {
 	t.resetOnClose()
 	t.raw.Close()
 	t.markClosed()
-}
-
-// drainWarnings returns warnings about the connections and requests that would make a drain fail now. stopFollows is
-// true if the functions of AttachStop would run after the drain.
-func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []error) {
-	if s.c.CutRequests {
-		return nil
-	}
-
-	const appAdvice = "The application can have a restart close them: restart.Config.CloseAfter."
-	if busy := s.lastingConnections(ctx, stopFollows); len(busy) > 0 {
-		list = append(list, fixable{
-			error: fmt.Errorf("%s in use (%s): if that continues, new clients wait %v, and then the upgrade fails",
-				humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy), s.c.DrainBound),
-			text: "Disconnect these clients for the upgrade. " + appAdvice,
-		})
-	}
-
-	if open := s.lastingRequests(stopFollows); len(open) > 0 {
-		list = append(list, fixable{
-			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
-				"new clients would wait %v in each attempt, and then the upgrade fails",
-				humanize.Count(len(open), "request stays", "requests stay"), describeRequests(open), s.c.DrainBound),
-			text: "Let these requests finish, or disconnect their clients for the upgrade. " + appAdvice,
-		})
-	}
-
-	if awaited := s.lastingTransfers(); len(awaited) > 0 {
-		list = append(list, fixable{
-			error: fmt.Errorf("%s in progress (%s): unless the server ends such requests when it drains, "+
-				"the upgrade waits for them while the server keeps serving, for at most BusyTimeout",
-				humanize.Count(len(awaited), "long request is", "long requests are"), describeRequests(awaited)),
-			text: "Let these requests finish. The application can avoid the wait with CloseAfter or HandOver.",
-		})
-	}
-	return list
-}
-
-// lastingConnections returns the hijacked or non-HTTP connections that would block a drain both now and after a wait of
-// Config.Quiet, for a warning before the upgrade. stopFollows is true if the application's stop functions would run
-// after the drain.
-func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*tracker {
-	harmless := func(t *tracker) bool {
-		v, _, _ := s.assess(t, s.now(), stopFollows)
-		return isClosed(t.closed) || !t.opaque() || !v.blocks()
-	}
-	list := slices.DeleteFunc(s.connections(), harmless)
-	if len(list) == 0 || sleepContext(ctx, s.c.Quiet) != nil {
-		return nil
-	}
-	return slices.DeleteFunc(list, harmless)
-}
-
-// lastingRequests returns the requests that are likely to block a drain: event streams that it may not close, and
-// requests older than DrainBound that make no progress. They are listed in a warning before the upgrade. stopFollows is
-// true if the application's stop functions would run after the drain.
-func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
-	now := s.now()
-	for _, t := range s.connections() {
-		// Skip opaque (hijacked or non-HTTP) connections, whose requests the library cannot see.
-		if v, _, _ := s.assess(t, now, stopFollows); !v.blocks() || t.opaque() {
-			continue
-		}
-		list = t.appendRequests(list, func(q *request) bool {
-			if q.kind == eventStream {
-				return q.cancel == nil
-			}
-			return !q.poll && time.Since(q.since) > s.c.DrainBound && !t.isTransfer(q, now)
-		})
-	}
-	sortByAge(list)
-	return list
-}
-
-// lastingTransfers returns the transfers that are too long for a drain, for a warning before the upgrade.
-func (s *Sockets) lastingTransfers() (list []Request) {
-	for _, t := range s.listTransfers() {
-		if t.outlasts(s.c.DrainBound) {
-			list = append(list, t.Request)
-		}
-	}
-	return list
-}
-
-// describePeers formats the remote and local addresses of the oldest connections in list, as far as they are known.
-// It changes list.
-func describePeers(list []*tracker) string {
-	list = slices.DeleteFunc(list, func(t *tracker) bool { return t.raw == nil })
-	stable.Sort(list, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
-	return joinFirst(list, func(t *tracker) string {
-		if from, ok := t.raw.RemoteAddr().(*net.TCPAddr); ok {
-			return fmt.Sprintf("from %v to %v", from, t.raw.LocalAddr())
-		}
-		return fmt.Sprintf("to %v", t.raw.LocalAddr())
-	})
-}
-
-// joinFirst joins the names of the first five elements of list with commas, followed by the number of remaining ones.
-func joinFirst[T any](list []T, name func(T) string) string {
-	const most = 5
-	var names []string
-	for _, v := range list[:min(len(list), most)] {
-		names = append(names, name(v))
-	}
-	if len(list) > most {
-		names = append(names, fmt.Sprintf("%d more", len(list)-most))
-	}
-	return strings.Join(names, ", ")
 }

@@ -8,8 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -202,65 +200,6 @@ func (s *session) stagedWhereText(ctx context.Context, c client, before api.Stat
 	return text
 }
 
-// Time limits for finding out the result of an interrupted upload.
-const (
-	uploadCheckTimeout = 3 * time.Second
-	uploadCheckPause   = 500 * time.Millisecond
-)
-
-// explainInterruptedUpload sets the interrupt message for an upload that was completely sent before Ctrl-C. It reads
-// the status, because the servers continue staging the archive if they have recorded it.
-func (s *session) explainInterruptedUpload(ctx context.Context, c client, file *archiveFile) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadCheckTimeout)
-	defer cancel()
-
-	// This message stands if the status cannot be read.
-	s.onInterrupt("Whether the archive was staged is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
-	s.reporter.Doing("checking the upload")
-
-	// Ask twice, because the server may be just about to record the archive.
-	for attempt := range 2 {
-		if attempt > 0 && wait.For(ctx, uploadCheckPause) != nil {
-			return
-		}
-		now, err := c.Status(ctx)
-		if err != nil {
-			return
-		}
-		if lines := s.recordedUploadLines(&now, file); lines != nil {
-			s.onInterrupt(lines...)
-			return
-		}
-	}
-	s.onInterrupt("The upload is aborted, and the server discards it.")
-}
-
-// recordedUploadLines returns the interrupt message if now shows that the servers continue with file, or else nil.
-func (s *session) recordedUploadLines(now *api.Status, file *archiveFile) []string {
-	if now.Run == nil || now.Run.Archive != string(file.Digest) {
-		return nil
-	}
-
-	hint := func(words ...string) string { return s.tree.hint(s.cmd, words...) }
-	switch tracking.Status(now.Status) {
-	case tracking.Staging:
-		return []string{
-			"The whole archive was sent, and the members continue staging it.",
-			"Watch:  " + hint("status", "--watch"),
-			"Remove it:  " + hint("unstage"),
-		}
-	case tracking.Staged:
-		return []string{
-			"The whole archive was sent, and it is staged.",
-			"Start it:  " + hint("start"),
-			"Remove it:  " + hint("unstage"),
-		}
-	case tracking.Working:
-		return []string{"The upgrade to this archive continues.", "Watch it:  " + hint("status", "--watch")}
-	}
-	return nil
-}
-
 // stagedText describes the staged release and the members that verified it. excluded holds the IDs from --forget.
 func stagedText(s *api.Status, staged api.Staged, excluded []string) string {
 	what := term.Clean(staged.Release.Manifest.Version)
@@ -311,66 +250,4 @@ func splitByHolding(members []api.StatusMember) (holding, lacking []api.StatusMe
 		}
 	}
 	return holding, lacking
-}
-
-// confirmReplaceStaged marks file as replacing another archive that is staged but not started. If another user staged
-// that archive, it asks for confirmation. The server refuses the replacement if the run starts meanwhile.
-func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *archiveFile, before *api.Status) error {
-	run := before.Run
-	if run == nil || before.Status != string(tracking.Staged) {
-		return nil
-	}
-	if run.Archive == string(file.Digest) || situation.IsRollback(run) {
-		return nil
-	}
-	file.replaces = run.ID
-
-	// The server may know the operator by another name, which only causes an unnecessary prompt.
-	if run.StartedBy == "" || run.StartedBy == s.localUser() {
-		return nil
-	}
-	// A script must not replace a release that another user is about to start.
-	if !s.yes && !s.interactive() {
-		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
-	}
-
-	return s.confirm(ctx, confirmation{
-		consequences: []string{notStartedText(before) + "."},
-		question:     "Replace it? [y/N] ",
-		ifDeclined:   "the other archive stays staged; check it:  " + s.tree.hint(s.cmd, "status"),
-	})
-}
-
-// notStartedText describes the staged release in s: its version, who staged it, and that it was not started.
-func notStartedText(s *api.Status) string {
-	return screen.VersionText(s.Run.To) + " was staged" + screen.ByWhom(s.Run.StartedBy) + ", and not started"
-}
-
-// explainAlreadyStaged amends an AlreadyStaged refusal with who staged the other archive, and how to replace it. It
-// returns other errors unchanged.
-func (s *session) explainAlreadyStaged(ctx context.Context, c client, err error) error {
-	refusal := asRefusal(err)
-	if ctx.Err() != nil || refusal == nil || refusal.Reason != reasons.AlreadyStaged {
-		return err
-	}
-	now, statusErr := c.Status(ctx)
-	if statusErr != nil || now.Run == nil || situation.Idle(now) {
-		return err
-	}
-
-	amended := *refusal
-	amended.Message = screen.VersionText(now.Run.To) + " is staged already"
-	if now.Run.StartedBy != "" {
-		amended.Message += ", by " + term.Clean(now.Run.StartedBy)
-	}
-
-	var next string
-	if now.Status == string(tracking.Staged) {
-		amended.Message += ", and was not started"
-		repeat := s.tree.hint(s.cmd, s.words()...)
-		next = "replace it with this archive:  " + s.tree.hint(s.cmd, "unstage") + " && " + repeat
-	} else {
-		next = "that upgrade is in progress; watch it:  " + s.tree.hint(s.cmd, "status", "--watch")
-	}
-	return &advised{Refusal: &amended, next: next, replacesRemedy: true}
 }

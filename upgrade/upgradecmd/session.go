@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/release"
@@ -116,57 +114,6 @@ func (s *session) newReporter() screen.Reporter {
 	return screen.Silent{}
 }
 
-// runInterruptibly runs b until it returns, and prints its result. A signal or --timeout cancels the context of b.
-func (s *session) runInterruptibly(ctx context.Context, b body, args []string) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	if s.timeout > 0 {
-		cause := &timeoutCause{"your --timeout of " + term.LimitText(s.timeout) + " ended"}
-		var stop context.CancelFunc
-		ctx, stop = context.WithTimeoutCause(ctx, s.timeout, cause)
-		defer stop()
-	}
-
-	signals, stopSignals := s.Signals()
-	defer stopSignals()
-	hangUps, stopHangUps := s.hangUps()
-	defer stopHangUps()
-
-	result := make(chan error, 1)
-	go func() {
-		s.warnOfFlags()
-		err := s.runBody(ctx, b, args)
-		s.reporter.Close()
-		result <- err
-	}()
-
-	interrupted := false
-	for {
-		select {
-		case err := <-result:
-			return s.finish(ctx, err)
-		case sig := <-hangUps:
-			// A hangup never cuts the wait short, because it may arrive twice: from the kernel and from the shell.
-			cancel(&signalCause{sig})
-		case sig := <-signals:
-			cancel(&signalCause{sig})
-			if interrupted { // an earlier signal or hangup has already cancelled b, so do not wait for it any longer
-				return &ExitError{Code: codeOfStop(ctx), Err: context.Cause(ctx)}
-			}
-		}
-		interrupted = true // only a signal or a hangup gets here
-	}
-}
-
-// hangUps subscribes to the loss of the terminal if the command is a drain, which has to withdraw its request then. Any
-// other command simply dies.
-func (s *session) hangUps() (c <-chan os.Signal, stop func()) {
-	if s.cmd.Name() != "drain" || s.HungUp == nil {
-		return nil, func() {}
-	}
-	return s.HungUp()
-}
-
 // runBody runs b. If the command watches, it ends b early when its local server is down for good.
 func (s *session) runBody(ctx context.Context, b body, args []string) error {
 	if !s.watches {
@@ -235,93 +182,6 @@ func (s *session) finish(ctx context.Context, err error) error {
 	return exit
 }
 
-// jsonResult is the last JSON line of a command that watches, and the only output of any other command that fails.
-type jsonResult struct {
-	Type     string      `json:"type"` // result
-	ExitCode int         `json:"exit_code"`
-	ExitName string      `json:"exit_name"`
-	Error    *jsonError  `json:"error,omitempty"`
-	Status   *api.Status `json:"status,omitempty"`
-}
-
-type jsonError struct {
-	Message string      `json:"message"`
-	Kind    string      `json:"kind,omitempty"`
-	Reason  string      `json:"reason,omitempty"`
-	Remedy  string      `json:"remedy,omitempty"`
-	Next    string      `json:"next,omitempty"` // a command, and what it is for
-	Member  string      `json:"member,omitempty"`
-	Gate    string      `json:"gate,omitempty"`
-	Until   *time.Time  `json:"until,omitempty"`
-	Checks  []api.Check `json:"checks,omitempty"`
-	Output  []string    `json:"output,omitempty"` // the last lines of a server that is down
-}
-
-// result writes the final JSON object with the exit code and error, if the output is JSON and needs one.
-func (s *session) result(ctx context.Context, code int, err error) {
-	if !s.json {
-		return
-	}
-	if code == CodeOK && !s.watches { // on success, only a stream of JSON lines ends with a result object
-		return
-	}
-
-	s.mu.Lock()
-	wroteDocument := s.wroteDocument
-	final := s.final
-	s.mu.Unlock()
-	if wroteDocument { // stdout gets only one document
-		return
-	}
-
-	result := jsonResult{Type: "result", ExitCode: code, ExitName: ExitName(code), Status: final}
-	if err != nil {
-		result.Error = s.toJSONError(ctx, err)
-	}
-	s.emit(result)
-}
-
-// toJSONError converts a command's error for the JSON result.
-func (s *session) toJSONError(ctx context.Context, err error) *jsonError {
-	refusal := s.toRefusal(ctx, err)
-	out := &jsonError{
-		Message: secret.HideUsers(messageOf(refusal)),
-		Kind:    string(refusal.Kind),
-		Reason:  refusal.Reason,
-		Remedy:  secret.HideUsers(refusal.Remedy),
-		Member:  refusal.Member,
-		Gate:    refusal.Gate,
-		Checks:  refusal.Checks,
-	}
-	if !refusal.Until.IsZero() {
-		out.Until = &refusal.Until
-	}
-
-	// After an interruption, the refusal describes that rather than err.
-	if ctx.Err() != nil {
-		return out
-	}
-
-	// Some errors carry advice beyond their refusal.
-	var (
-		down   *serverDownError
-		advice *advised
-		start  *notStarted
-	)
-	switch {
-	case errors.As(err, &down):
-		out.Next = down.next
-		out.Output = down.output
-	case errors.As(err, &advice):
-		out.Next = advice.next
-		out.Remedy = cmp.Or(refusal.Remedy, advice.next)
-	case errors.As(err, &start) && refusal.Remedy == "":
-		hint := func(words ...string) string { return s.tree.hint(s.cmd, words...) }
-		out.Remedy = "the archive stays staged; " + start.next(hint)
-	}
-	return out
-}
-
 // print writes permanent lines to stdout, unless the output is JSON.
 func (s *session) print(lines ...string) {
 	if s.json || len(lines) == 0 {
@@ -373,13 +233,6 @@ func (s *session) fail(err error) {
 	if s.failed == nil {
 		s.failed = err
 	}
-}
-
-// onInterrupt sets the message to print if the command is interrupted or times out from now on.
-func (s *session) onInterrupt(lines ...string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.interruptLines = lines
 }
 
 // setFinalStatus sets the status that the JSON result includes.

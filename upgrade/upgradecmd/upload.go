@@ -2,97 +2,13 @@ package upgradecmd
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/secret"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/release"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
-
-// An archiveFile is an archive on this machine: open, scanned and hashed.
-type archiveFile struct {
-	*release.Archive
-	name     string // as it was given
-	replaces string // ID of the staged, unstarted run that this archive replaces
-}
-
-// openArchive opens, scans and hashes the archive name, so that an invalid file is never uploaded. admit, if not nil,
-// may refuse the file by its size before it is read.
-func (s *session) openArchive(ctx context.Context, name string,
-	admit func(size int64) error) (_ *release.Archive, err error) {
-	s.onInterrupt("Nothing was changed.")
-
-	// A URL or standard input is copied to a temporary file first.
-	path := name
-	shown := name
-	if cli.IsStream(name) {
-		path, err = s.spool(ctx, name, admit)
-		if err != nil {
-			return nil, err
-		}
-		defer os.Remove(path) // the open file stays readable
-
-		// The user and the query of a URL may hold credentials.
-		shown, _, _ = strings.Cut(secret.HideUsers(name), "?")
-	}
-
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("open the archive: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			file.Close()
-		}
-	}()
-
-	info, err := file.Stat()
-	if err != nil {
-		return nil, fmt.Errorf("open the archive: %w", err)
-	}
-	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("open the archive %s: it is not a regular file: %w", name, fs.ErrInvalid)
-	}
-	if admit != nil {
-		if err := admit(info.Size()); err != nil {
-			return nil, err
-		}
-	}
-
-	s.reporter.Doing("reading " + term.Clean(filepath.Base(shown)))
-	scanned, err := scanArchive(ctx, file, info.Size())
-	if err != nil {
-		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
-	}
-	return scanned, nil
-}
-
-// scanArchive reads the head of the archive in file, and computes its digest.
-func scanArchive(ctx context.Context, file *os.File, size int64) (*release.Archive, error) {
-	head, err := archive.ReadHead(file, size)
-	if err != nil {
-		return nil, err
-	}
-
-	hash := sha256.New()
-	if _, err := io.Copy(cli.ContextWriter{Ctx: ctx, W: hash}, io.NewSectionReader(file, 0, size)); err != nil {
-		return nil, err
-	}
-	digest := archive.Digest("sha256:" + hex.EncodeToString(hash.Sum(nil)))
-	return &release.Archive{File: file, Size: size, Head: head, Digest: digest}, nil
-}
 
 // Time limits of an upload: for the server to read more data, and to respond after the last byte.
 const (

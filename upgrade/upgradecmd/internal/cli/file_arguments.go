@@ -1,19 +1,12 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/internal/plaintext"
-	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
 )
 
@@ -48,36 +41,6 @@ func FileWord(name string) string {
 
 // IsStream reports whether name is a URL, or the standard input.
 func IsStream(name string) bool { return name == "-" || download.IsURL(name) }
-
-// ReadSecretFile reads a secret, and rejects a file that other users can access.
-func ReadSecretFile(path string) ([]byte, error) {
-	if err := secret.CheckFile(path); err != nil {
-		return nil, fmt.Errorf("read the secret: %w", err)
-	}
-
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, fmt.Errorf("read the secret: %w", err)
-	}
-	hasUnixMode := runtime.GOOS != "windows" && info.Mode().IsRegular()
-	if hasUnixMode && info.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("read the secret %s: others may read it, mode %04o: %w; "+
-			"make a new secret, then: chmod 600 %s", path, info.Mode().Perm(), fs.ErrPermission, path)
-	}
-	if info.Size() > 64<<10 {
-		return nil, fmt.Errorf("read the secret %s: the file is too large (%d bytes): %w",
-			path, info.Size(), fs.ErrInvalid)
-	}
-
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("read the secret: %w", err)
-	}
-	if len(bytes.Trim(plaintext.Decode(data), "\r\n")) == 0 {
-		return nil, fmt.Errorf("read the secret %s: it is empty: %w", path, fs.ErrInvalid)
-	}
-	return data, nil
-}
 
 // A ContextWriter writes to W until Ctx is done.
 type ContextWriter struct {

@@ -1,0 +1,80 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// checkNewRun returns this member's check result if the members can perform run. Otherwise it returns a refusal, or
+// record.ErrRetry if the recorded run has changed during the checks.
+func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
+	request decide.Launch) (tracking.Checked, error) {
+	if request.PauseAfter > 0 {
+		if err := o.peers.RequirePauseAfter(ctx, v.Without(request.Forget)); err != nil {
+			return tracking.Checked{}, err
+		}
+	}
+
+	checked, err := o.runChecks(ctx, v, run, release, request)
+	if err == nil { // the checks have passed, and the member IDs must still fit in the stored plan
+		return checked, v.Plannable(checked)
+	}
+
+	// The checks may have failed because the archive was removed meanwhile.
+	if o.runHasChanged(ctx, &v.Run) {
+		return tracking.Checked{}, record.ErrRetry
+	}
+
+	// Notify the application if the new binary of an upgrade has failed its probe.
+	if run.Kind != tracking.KindRollback {
+		o.events.Refused(ctx, &v.Run, err)
+	}
+	return tracking.Checked{}, err
+}
+
+// runChecks tests the prerequisites of the new run, and returns this member's summary of them. It returns a refusal if
+// a blocking check fails on any member, unless the run is in a fleet and would simply skip this member.
+func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
+	request decide.Launch) (tracking.Checked, error) {
+	if run.Kind == tracking.KindRollback {
+		return o.checkRollback(ctx, *v, *run, request)
+	}
+
+	ownSummary, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
+	if skipsFailingMember(v, checks, run.Rules.Rollout) {
+		// This member fails a check. Return only the version, so that the run finds the failure again and skips it.
+		return tracking.Checked{Version: ownSummary.Version}, nil
+	}
+
+	// Add the checks of all members that take part.
+	members := v.Without(request.Forget).Members
+	checks = append(checks, o.peers.CheckReady(ctx, members, request.Skip)...)
+
+	certificates := o.peers.CheckCertificates(ctx, members, o.longestRun(v))
+	precheck.Skip(certificates, request.Skip)
+	checks = append(checks, certificates...)
+
+	return ownSummary, precheck.Refuse(checks)
+}
+
+// skipsFailingMember reports whether this member's checks have a blocking failure, and a fleet's run with these waves
+// would skip the member for it.
+func skipsFailingMember(v *decide.View, checks []Check, waves tracking.Rollout) bool {
+	if precheck.Refuse(checks) == nil {
+		return false // nothing blocks the run
+	}
+
+	doesNotStart := func(check Check) bool { return check.ID == precheck.Starts && check.Result == Fail }
+	if slices.ContainsFunc(checks, doesNotStart) {
+		return false // a binary that does not start is always refused
+	}
+
+	excused := v.ExcuseMembers(slices.Clone(checks), waves)
+	return precheck.Refuse(excused) == nil
+}

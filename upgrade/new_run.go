@@ -1,0 +1,166 @@
+package upgrade
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+)
+
+// planNewRun returns the plan for run, with all options of request and their defaults. It also sets run.Fetch. It
+// refuses a plan that differs from the one that the operator has reviewed, or that exceeds MaxDown.
+func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release archive.Verified,
+	request *decide.Launch) (tracking.Plan, error) {
+	// A retry defaults to the waves of the run that it repeats.
+	defaults := o.c.Rollout
+	if run.RetryOf != "" {
+		defaults = v.Run.Rules.Rollout
+	}
+
+	// An upgrade fetches its archive by wave if it was staged that way.
+	defaults.FetchByWave = v.FetchesByWave() && run.Kind != tracking.KindRollback
+	if defaults.FetchByWave {
+		run.Fetch = tracking.Fetch{Of: run.ID, Takeover: v.Run.Fetch.Takeover}
+	}
+
+	plan := o.plan(v, release.Release(), rollout.Resolve(request.Rollout, defaults))
+	if request.Plan != "" && request.Plan != plan.ID {
+		return plan, &Refusal{Kind: NotReady, Reason: reasons.PlanChanged,
+			Message: fmt.Sprintf("plan %s is out of date; the current plan is %s", request.Plan, plan.ID),
+			Remedy:  "review the current plan and start that one"}
+	}
+	if err := v.WithinMaxDown(plan.Rules.Rollout, request.By); err != nil {
+		return plan, err
+	}
+
+	// Add the request's other options, with their defaults.
+	o.completeRequest(request, &v.Run.Rules, run.Kind)
+	request.ApplyTo(&plan)
+	return plan, nil
+}
+
+// markStarted puts run into the Working state, and records who has started it and how. probedVersion is the version
+// that this member's checks have found.
+func markStarted(v *decide.View, run *tracking.Run, request *decide.Launch, plan *tracking.Plan, probedVersion string) {
+	// The operator who staged the archive need not repeat the reason.
+	note := request.Note
+	stagedNote := run.Note()
+	sameOperator := run.By == request.By && stagedNote.LocalUser == note.LocalUser
+	if sameOperator && note.Reason == "" {
+		note.Reason = stagedNote.Reason
+	}
+	run.SetNote(tracking.RunNote{Of: run.ID, By: request.By, Note: note})
+
+	run.Status = tracking.Working
+	run.Started = v.Now
+	run.By = request.By
+	run.Overrides = request.Skip
+	run.Plan = plan.ID
+	run.Forgotten = plan.Forgotten
+	run.Restart = v.Reservation()
+	run.Superseded = ""
+
+	// Prefer the binary's own spelling of its version.
+	if run.Archive.Version == "" || version.Same(run.Archive.Version, probedVersion) {
+		run.Archive.Version = probedVersion
+	}
+
+	run.Add(v.Now, "", "run.started", decide.StartLine(run))
+	for _, text := range v.Staying(run) {
+		run.Add(v.Now, "", "run.note", text)
+	}
+}
+
+// newRun returns the initial value of the requested upgrade, retry or rollback, and the verified release to install. A
+// rollback has no release.
+func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
+	request decide.Launch) (tracking.Run, archive.Verified, error) {
+	run := o.draftRequestedRun(v, request)
+
+	if run.Kind == tracking.KindRollback {
+		var err error
+		if v.Run.Status == tracking.None {
+			// While nothing is staged, a member may still lack this library. So ask them all, as an upload does.
+			const noSpaceNeeded = 0
+			err = o.peers.RequireAnswer(ctx, v.Without(request.Forget), noSpaceNeeded)
+		}
+		return run, archive.Verified{}, err
+	}
+
+	// This is an upgrade. Its release must be valid and trusted, but the run is filled in either way.
+	release, releaseErr := o.staging.Release(ctx, &v.Run)
+	if releaseErr == nil {
+		releaseErr = o.trust.Admit(&v.Run, release)
+	}
+
+	run.From = v.UpgradeFrom(run.Archive.Version)
+	if !request.Retry { // a retry keeps the versions that the first attempt has noted
+		run.Ran = v.RanAtStart()
+		o.noteLastGood(ctx, *v, &run)
+	}
+	return run, release, releaseErr
+}
+
+// draftRequestedRun returns the run that request asks for, with its ID, kind and target: a retry of the failed run in
+// v, a new rollback, or the staged upgrade.
+func (o *Orchestrator) draftRequestedRun(v *decide.View, request decide.Launch) tracking.Run {
+	old := &v.Run
+	continuesRollback := request.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
+
+	var run tracking.Run
+	switch {
+	case request.Retry || continuesRollback:
+		// Keep the target and the origin of the failed run.
+		run = tracking.Run{
+			RetryOf:    old.ID,
+			Origin:     old.Chain(),
+			RollbackOf: old.RollbackOf,
+			Kind:       old.Kind,
+			Archive:    old.Archive,
+			Staged:     old.Staged,
+			From:       old.From,
+		}
+	case request.Rollback:
+		run = o.newRollbackRun(v)
+	default:
+		run = v.Draft() // the staged run, with its ID
+	}
+
+	// A retry or rollback has no ID yet. As a new run, it takes over the fields that outlive any one run.
+	if run.ID == "" {
+		run.ID = runID()
+		run.Takeover = old.Takeover
+		run.Leader = old.Leader
+		run.Boot = old.Boot
+		run.Rev = old.Rev
+		run.Extra = old.Extra
+		run.Ran = old.Ran
+		run.Rejected = v.Rejected()
+		run.Fleet = old.Fleet
+	}
+	return run
+}
+
+// runID returns a new random ID for a run or a rolling restart.
+func runID() string {
+	var random [8]byte
+	rand.Read(random[:])
+	return decide.RunID(random)
+}
+
+// noteLastGood keeps the last good release if the upgrade r replaces one under an alarm. The members are asked, because
+// the record lacks the alarms of a bake time.
+func (o *Orchestrator) noteLastGood(ctx context.Context, v decide.View, r *tracking.Run) {
+	if len(r.Ran) < 2 {
+		return
+	}
+	v.Reports = maps.Clone(v.Reports) // the answers must not change the plan
+	decide.KeepLastGood(r, o.alarms(&v, o.askVersions(ctx, &v)))
+}

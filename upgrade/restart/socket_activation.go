@@ -1,0 +1,94 @@
+package restart
+
+import (
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
+)
+
+// Variables of the service manager's protocol, sd_listen_fds(3).
+const (
+	listenPID     = "LISTEN_PID"
+	listenPIDFDID = "LISTEN_PIDFDID"
+	listenFDs     = "LISTEN_FDS"
+	listenNames   = "LISTEN_FDNAMES"
+
+	firstFD = 3
+)
+
+// inheritFromManager takes over the sockets that a service manager has described in LISTEN_FDS.
+func (s *Sockets) inheritFromManager() {
+	pid := startup.Getenv(listenPID)
+	fds := startup.Getenv(listenFDs)
+	names := startup.Getenv(listenNames)
+	removedByApp := os.Getenv(listenFDs) == "" // the application has unset it since the start
+	for _, variable := range []string{listenPID, listenPIDFDID, listenFDs, listenNames} {
+		startup.Unsetenv(variable)
+	}
+	if fds == "" {
+		return
+	}
+
+	warn := func(what string) { s.c.Logger.Warn("restart: "+what, listenPID, pid, listenFDs, fds) }
+	if pid != strconv.Itoa(os.Getpid()) {
+		warn("the sockets of the service manager are for another process, and this one opens its own")
+		return
+	}
+
+	if count, err := strconv.Atoi(fds); err == nil {
+		s.activate(count, strings.Split(names, ":"))
+		if len(s.activated) >= count {
+			return
+		}
+	}
+
+	// Some of the sockets are missing. If the application has taken them itself, the checks of an upgrade warn of that.
+	if removedByApp {
+		s.activationLost = true
+		return
+	}
+	warn("the service manager has not passed the sockets that it names, and this process opens its own")
+}
+
+// activate takes over the n sockets that the service manager has passed (socket activation), with the given names.
+func (s *Sockets) activate(n int, names []string) {
+	for i := range n {
+		if !isInheritedFD(firstFD + i) {
+			break // the numbers have no gaps
+		}
+		h := adopt(firstFD + i)
+		if h == nil {
+			break
+		}
+
+		h.manager = true
+		h.name = "unknown" // the default name in sd_listen_fds_with_names
+		if i < len(names) && names[i] != "" {
+			h.name = names[i]
+		}
+		h.inspect()
+		s.activated = append(s.activated, h)
+	}
+}
+
+// Activated lists the sockets that the service manager passed to this process (socket activation), in their original
+// order. Use it if the application does not know their names or addresses in advance.
+func (s *Sockets) Activated() []Activation {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	list := make([]Activation, 0, len(s.activated))
+	for _, h := range s.activated {
+		list = append(list, Activation{Name: h.name, Network: h.network, Addr: h.addr, Taken: h.taken})
+	}
+	return list
+}
+
+// An Activation describes a socket that a service manager such as systemd has opened for this process.
+type Activation struct {
+	Name    string // the service manager's name for the socket
+	Network string // tcp, udp, unix, unixgram or unixpacket; empty for other socket types
+	Addr    string // the address to which the socket is bound
+	Taken   bool   // whether Listen, ListenPacket or File has already returned the socket
+}

@@ -1,0 +1,87 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// chooseRollbackMembers finds out which members can take part in a rollback, and returns v and request adjusted to
+// that. It returns an error if the rollback cannot start with those members.
+func (l *launcher) chooseRollbackMembers(ctx context.Context, v decide.View,
+	request decide.Launch) (decide.View, decide.Launch, error) {
+	// Find the members that respond, although the membership still reports them as unhealthy.
+	unseen := l.o.probeUnhealthy(ctx, &v, peer.IsNotReady)
+	if len(unseen) > 0 {
+		// Those that have only stopped applying the log count as healthy, since the rollback may fix them.
+		l.o.progress.CountStalled(ctx, &v, unseen)
+	}
+
+	// Leave out the member whose absence a drain has reserved.
+	v, request, blockedByDrain := v.LeaveOutHolder(request)
+	if blockedByDrain != nil {
+		// The rollback cannot do without that member. Refuse it, but hold back the next drain, so that the operator can
+		// repeat the request first.
+		if err := l.o.rolling.MakeWay(ctx, request.By); err != nil {
+			return v, request, err
+		}
+		return v, request, blockedByDrain
+	}
+
+	if err := v.Startable(request); err != nil {
+		return v, request, l.retryIfUnseen(ctx, &v, unseen, err)
+	}
+	return v, request, nil
+}
+
+// withoutHealthy returns a copy of ids without the members that are healthy in v.
+func withoutHealthy(v *decide.View, ids []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), v.Healthy)
+}
+
+// checkRollback asks every reachable member whether it can perform the rollback r, before r is written to the record.
+// It returns this member's result, and a refusal if a member that is not excluded cannot.
+func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run,
+	request decide.Launch) (tracking.Checked, error) {
+	// Check this member and the others concurrently.
+	var refusals []*Refusal
+	var othersErr error
+	var others sync.WaitGroup
+	others.Go(func() { refusals, othersErr = o.peers.CheckRollback(ctx, v, r.Archive.Version, request) })
+	own, ownRefusal := o.checker.ForRollback(ctx, &v, &r, request.Skip)
+	others.Wait()
+
+	if ownRefusal != nil {
+		refusals = slices.Insert(refusals, 0, ownRefusal)
+	}
+	if err := v.CheckRollbackExclusions(refusals, request.Forget); err != nil {
+		return own, err
+	}
+	return own, othersErr
+}
+
+// requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is
+// missing from answers. That member may have restarted into the new version since its last report, which would change
+// the rollback target. answers is nil if members cannot be queried.
+func requireVersions(v *decide.View, answers map[string]PeerReport, excluded []string) error {
+	failedUpgrade := v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed
+	if answers == nil || !failedUpgrade || v.AnyRuns(v.RunVersion()) {
+		return nil
+	}
+
+	for _, m := range v.Without(excluded).Members {
+		id := string(m.ID)
+		answered := id == v.Self || answers[id].Member != ""
+		if m.Healthy && !answered {
+			return &Refusal{Kind: NotReady, Reason: reasons.MemberUnhealthy, Member: id,
+				Message: id + " has not reported its version, which determines the rollback target",
+				Remedy:  "try again; if this persists, check the log of " + id + ", and that the members reach each other"}
+		}
+	}
+	return nil
+}

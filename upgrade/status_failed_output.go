@@ -1,0 +1,43 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// maxOutputs is the number of failed members whose output a Status includes.
+const maxOutputs = 3
+
+// addOutputs sets Output, the last lines from a failed binary, for up to maxOutputs failed members, beginning with the
+// one that failed the run. members must be in the order of v.Members.
+func (o *Orchestrator) addOutputs(ctx context.Context, v *decide.View, members []StatusMember,
+	peerReports map[string]PeerReport) {
+	var failed []cluster.Member
+	for i, m := range members {
+		if m.ID == v.Run.FailedMember {
+			failed = slices.Insert(failed, 0, v.Members[i])
+		} else if m.State == string(tracking.TurnFailed) {
+			failed = append(failed, v.Members[i])
+		}
+	}
+	if len(failed) == 0 || v.Run.Status == tracking.None {
+		return
+	}
+	failed = failed[:min(len(failed), maxOutputs)]
+
+	// The output of this member is in memory, and the others have to be asked for theirs.
+	outputs := o.peers.Outputs(ctx, *v, failed, peerReports)
+	selfFailed := slices.ContainsFunc(failed, func(m cluster.Member) bool { return string(m.ID) == o.self })
+	ownRun, ownLines := o.output.Get()
+	if selfFailed && ownRun == v.Run.ID {
+		outputs[o.self] = ownLines
+	}
+
+	for i := range members {
+		members[i].Output = slices.Clone(outputs[members[i].ID])
+	}
+}

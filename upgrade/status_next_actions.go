@@ -1,0 +1,67 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+)
+
+// offeredActions returns the commands that an operator may use now: those of nextActions, adjusted for a restart and
+// for disabled upgrades.
+func (o *Orchestrator) offeredActions(v *decide.View, status *Status, duplicated []string) []string {
+	actions := nextActions(v, status, duplicated)
+	if situation.Restarts(status) {
+		// During a rolling restart or a drain, an operator can only roll back or cancel.
+		actions = slices.DeleteFunc(actions, func(verb string) bool { return verb != "rollback" })
+		actions = append(actions, "cancel")
+	}
+	if o.c.disabledBy != nil {
+		actions = slices.DeleteFunc(actions, func(verb string) bool { return verb == "stage" })
+	}
+	return actions
+}
+
+// nextActions returns the commands that apply to the run in v. The members, the alarms and the rollback of status must
+// be set. duplicated lists the member IDs that several servers share.
+func nextActions(v *decide.View, status *Status, duplicated []string) []string {
+	run := &v.Run
+	rollbackDue := v.DueRollback().Version != "" // a database restore or failover has erased a rollback
+	canCommit := !rollbackDue && len(duplicated) == 0 && commitApplies(v, status.Members)
+
+	// Offer a rollback if it would change something, and would not merely continue a failed rollback.
+	rollbackHasEffect := len(status.Rollback.Members) > 0 || rollbackDue
+	canRollBack := rollbackHasEffect && !v.ResumesRollback()
+	actions := decide.Actions(run, canCommit, canRollBack)
+
+	// Between runs, resume overrules the alarms. A damaged replica needs a repair instead.
+	overrulable := slices.ContainsFunc(status.Alarms, func(alarm api.Alarm) bool {
+		return alarm.Source != situation.AlarmDamage
+	})
+	if overrulable && run.Status != tracking.Working && len(actions) > 0 {
+		actions = decide.Union([]string{"resume"}, actions)
+	}
+
+	// An expired archive would be refused.
+	expired := !run.Archive.Expires.IsZero() && !v.Now.Before(run.Archive.Expires)
+	if expired {
+		actions = slices.DeleteFunc(actions, func(verb string) bool { return verb == "start" || verb == "retry" })
+	}
+	return actions
+}
+
+// commitApplies reports whether a commit would delete a previous binary, and neither the fleet's state nor an old
+// process of a hand-over prevents that.
+func commitApplies(v *decide.View, members []StatusMember) bool {
+	keepsPrevious := slices.ContainsFunc(members, func(m StatusMember) bool { return m.Previous != nil })
+	if !keepsPrevious || v.Committed() {
+		return false
+	}
+	if v.Run.Fleet.Halted != "" || v.Outdated() != "" {
+		return false
+	}
+	hasOldProcess := slices.ContainsFunc(members, func(m StatusMember) bool { return len(m.Old) > 0 })
+	return !hasOldProcess
+}

@@ -1,0 +1,66 @@
+package upgradecmd
+
+import (
+	"context"
+	"os"
+
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+)
+
+// runInterruptibly runs b until it returns, and prints its result. A signal or --timeout cancels the context of b.
+func (s *session) runInterruptibly(ctx context.Context, b body, args []string) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if s.timeout > 0 {
+		cause := &timeoutCause{"your --timeout of " + term.LimitText(s.timeout) + " ended"}
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeoutCause(ctx, s.timeout, cause)
+		defer stop()
+	}
+
+	signals, stopSignals := s.Signals()
+	defer stopSignals()
+	hangUps, stopHangUps := s.hangUps()
+	defer stopHangUps()
+
+	result := make(chan error, 1)
+	go func() {
+		s.warnOfFlags()
+		err := s.runBody(ctx, b, args)
+		s.reporter.Close()
+		result <- err
+	}()
+
+	interrupted := false
+	for {
+		select {
+		case err := <-result:
+			return s.finish(ctx, err)
+		case sig := <-hangUps:
+			// A hangup never cuts the wait short, because it may arrive twice: from the kernel and from the shell.
+			cancel(&signalCause{sig})
+		case sig := <-signals:
+			cancel(&signalCause{sig})
+			if interrupted { // an earlier signal or hangup has already cancelled b, so do not wait for it any longer
+				return &ExitError{Code: codeOfStop(ctx), Err: context.Cause(ctx)}
+			}
+		}
+		interrupted = true // only a signal or a hangup gets here
+	}
+}
+
+// hangUps subscribes to the loss of the terminal if the command is a drain, which has to withdraw its request then. Any
+// other command simply dies.
+func (s *session) hangUps() (c <-chan os.Signal, stop func()) {
+	if s.cmd.Name() != "drain" || s.HungUp == nil {
+		return nil, func() {}
+	}
+	return s.HungUp()
+}
+
+// onInterrupt sets the message to print if the command is interrupted or times out from now on.
+func (s *session) onInterrupt(lines ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.interruptLines = lines
+}
