@@ -3,16 +3,12 @@ package service
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -110,35 +106,6 @@ func (c *Config) makeDir(dir string) error {
 			"use a dedicated directory, or: chmod 700 %[1]s", dir)
 	}
 	return nil
-}
-
-// keys returns Upgrade.Keys and the readable keys of sources, which are texts or files. removed reports the files that
-// do not exist, and err any other failure.
-func (c *Config) keys(sources []string) (keys []archive.PublicKey, removed, err error) {
-	keys = slices.Clone(c.Upgrade.Keys)
-	for _, text := range sources {
-		key, failure := archive.ReadPublicKey(text)
-		switch {
-		case failure == nil:
-			keys = append(keys, key)
-		case errors.Is(failure, fs.ErrNotExist):
-			removed = errors.Join(removed, failure)
-		case unavailable(failure):
-			err = c.errorf("%w", failure)
-		default:
-			return nil, nil, c.errorf("%w", failure)
-		}
-	}
-	return keys, removed, err
-}
-
-// meetsThreshold reports whether there are enough distinct keys for the number of signatures that a release needs.
-func (c *Config) meetsThreshold(keys []archive.PublicKey) bool {
-	distinct := map[archive.PublicKey]bool{}
-	for _, key := range keys {
-		distinct[key] = true
-	}
-	return len(distinct) >= max(1, c.Upgrade.Threshold)
 }
 
 // engineConfig returns c.Upgrade with the wiring of a standalone server in its unset fields. It opens the keys, and the

@@ -2,8 +2,11 @@
 // the data copies and the operator's commands in one upgrade directory, and runs them with the application's servers.
 //
 //	config.go                   the settings, and the defaults for a standalone server
-//	open_upgrade_directory.go   opening keys, archives and the record, or serving without them
-//	service.go                  the first line of main, and Boot
+//	load_keys.go                reading the trusted keys
+//	open_upgrade_directory.go   opening archives and the record, or serving without them
+//	service.go                  the state of the process
+//	probe_command_or_server.go  the first line of main
+//	boot.go                     Boot, and preparing the data
 //	probe_settings.go           the settings that a probe reports
 //	commands_during_catchup.go  updating a fleet member before the application starts
 //	serve_and_shut_down.go      serving and shutdown

@@ -15,7 +15,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // openFiles creates the upgrade directory dir, and sets the keys and any missing stores in u. If a file is unavailable,
@@ -56,38 +55,6 @@ type fileOpener struct {
 // note records err, which may be nil, unless an earlier failure of the same class is recorded.
 func (f *fileOpener) note(err error) {
 	if f.standalone && unavailable(err) {
-		f.engine.Disabled = cmp.Or(f.engine.Disabled, err)
-		return
-	}
-	f.fatal = cmp.Or(f.fatal, err)
-}
-
-// loadKeys sets the release signing keys of c in the engine, and records any failure to read them. dir is the upgrade
-// directory.
-func (f *fileOpener) loadKeys(c *Config, dir string) {
-	keys, missingErr, unreadableErr := c.keys(c.Keys)
-	f.engine.Keys = keys
-
-	switch {
-	case missingErr == nil:
-		// Every key file exists.
-	case c.meetsThreshold(keys):
-		c.Upgrade.Logger.Warn("a release signing key is missing, so only the others are trusted", "error", missingErr)
-	default:
-		f.noteMissingKey(c, dir, missingErr)
-	}
-	f.note(unreadableErr)
-}
-
-// noteMissingKey records cause, the absence of a key file without which no release can be verified. That disables
-// upgrades, or stops the server. dir is the upgrade directory.
-func (f *fileOpener) noteMissingKey(c *Config, dir string, cause error) {
-	err := c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+
-		"create one: %s upgrade keygen --out release", cause, filepath.Base(os.Args[0]))
-
-	// The server starts with upgrades disabled if it is standalone, or is packaged and so needs no key. So does a
-	// cluster member that has started before, because removing the file is how an operator revokes a key.
-	if f.standalone || startedBefore(dir) || binfile.IsSet(c.Product, binfile.NoUpgrade) {
 		f.engine.Disabled = cmp.Or(f.engine.Disabled, err)
 		return
 	}

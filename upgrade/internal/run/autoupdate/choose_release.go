@@ -2,8 +2,6 @@ package autoupdate
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,14 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/window"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 const autoBy = decide.ByPolicy
-
-// autoGap is the minimum time between automatic runs, because each run replaces the only rollback target.
-const autoGap = 24 * time.Hour
 
 // facts are the inputs for choosing the next release and step.
 //
@@ -97,11 +91,6 @@ func (x *facts) isUpgrade(r feed.Release) bool {
 	return upgradesOne
 }
 
-// requiredBefore reports whether earlier is a release that no server may skip on its way to target.
-func requiredBefore(earlier, target feed.Release) bool {
-	return earlier.Required && earlier.Withdrawn == "" && earlier.Counter < target.Counter
-}
-
 // withdrawn reports whether the feed has withdrawn version.
 func (x *facts) withdrawn(version string) bool {
 	r := x.feed.Find(version)
@@ -145,40 +134,6 @@ func (x *facts) whyNotInstallable(r feed.Release) *tracking.Waiting {
 	return x.whyAwaitsCommit(r)
 }
 
-// whyRequiredFirst explains which required release has to be installed before r, naming the oldest. It returns nil if
-// there is none.
-func (x *facts) whyRequiredFirst(r feed.Release) *tracking.Waiting {
-	for _, earlier := range slices.Backward(x.newer()) {
-		if !requiredBefore(earlier, r) || earlier.Counter < x.floor {
-			continue
-		}
-		if outcome := x.whyNotRetried(earlier.Version); outcome != "" {
-			return waiting(reasons.RequiredFirst,
-				"have the maintainer withdraw "+earlier.Version+", or try it again: "+retryCommand(earlier.Version),
-				"%s is blocked by the required release %s, which %s", r.Version, earlier.Version, outcome)
-		}
-		return waiting(reasons.RequiredFirst, "install that release",
-			"%s has to be installed before %s", earlier.Version, r.Version)
-	}
-	return nil
-}
-
-// whyAwaitsCommit explains which running release has to be committed before r is installed. It returns nil if there is
-// none.
-func (x *facts) whyAwaitsCommit(r feed.Release) *tracking.Waiting {
-	if !x.hasPrevious { // there is nothing to commit
-		return nil
-	}
-	for _, running := range x.versions {
-		own := x.feed.Find(running)
-		if own != nil && own.Commit && requiredBefore(*own, r) {
-			return waiting(reasons.AwaitsCommit, "if the release is healthy: commit",
-				"%s has to be committed before %s is installed", running, r.Version)
-		}
-	}
-	return nil
-}
-
 // whyNotLatest returns why r cannot be chosen as the latest release, or nil if it can. In addition to
 // whyNotInstallable, it excludes releases that were tried before and get no retry.
 func (x *facts) whyNotLatest(r feed.Release) *tracking.Waiting {
@@ -214,87 +169,10 @@ func (x *facts) whyNotAutomatic(r feed.Release) *tracking.Waiting {
 // installManually is the advice for a release that only the update policy holds back.
 const installManually = "to install it now: latest"
 
-// whyStepTooLarge returns why the policy does not allow the step from a running version to r, or nil if it does.
-func (x *facts) whyStepTooLarge(r feed.Release) *tracking.Waiting {
-	for _, running := range x.versions {
-		_, ordered := x.compare(r, running)
-		allowed, measured := withinStepLimit(x.shared.policy.Only, running, r.Version)
-		if !ordered || !measured {
-			return waiting(reasons.VersionUnknown, installManually,
-				"the size of the step from %s to %s is unknown", running, r.Version)
-		}
-		if !allowed {
-			return waiting(reasons.BeyondPolicy, installManually,
-				"the step from %s to %s is larger than the policy allows", running, r.Version)
-		}
-	}
-	return nil
-}
-
-// whyTooEarly returns the wait for the phased rollout of r or for its minimum age, whichever ends later. It returns nil
-// if both have ended.
-func (x *facts) whyTooEarly(r feed.Release) *tracking.Waiting {
-	inPhaseAt := x.rolloutTime(r)
-
-	firstSeen := x.now
-	if seen, ok := x.seen[seenKey(r)]; ok {
-		firstSeen = x.clock.Correct(seen)
-	}
-	requiredAge := minAge(x.shared.policy)
-	oldEnoughAt := firstSeen.Add(requiredAge)
-
-	if inPhaseAt.After(x.now) && inPhaseAt.After(oldEnoughAt) {
-		return until(inPhaseAt, waiting(reasons.NotInPhase, installManually,
-			"the rollout of %s has not reached this cluster yet", r.Version))
-	}
-	if oldEnoughAt.After(x.now) && requiredAge > 0 {
-		return until(oldEnoughAt, waiting(reasons.TooYoung, installManually,
-			"%s was first seen less than the minimum age ago", r.Version))
-	}
-	return nil
-}
-
 // mixedVersions returns the status entry for members that run different versions.
 func (x *facts) mixedVersions() *tracking.Waiting {
 	return waiting(reasons.MixedVersions, "bring them to one version: retry, rollback or latest",
 		"the members run %s, so nothing is installed automatically", strings.Join(x.versions, " and "))
-}
-
-// withinStepLimit reports whether the change between two versions is at most only, which is "patch", "minor" or
-// "major". The default is minor, or patch before 1.0. measured is false if the answer depends on a version that cannot
-// be parsed.
-func withinStepLimit(only, from, to string) (allowed, measured bool) {
-	if only == "major" {
-		return true, true
-	}
-
-	fromNumbers, fromOK := version.Numbers(from)
-	toNumbers, toOK := version.Numbers(to)
-	measured = fromOK && toOK
-	sameMajor := fromNumbers[0] == toNumbers[0]
-	sameMinor := fromNumbers[1] == toNumbers[1]
-
-	patchByDefault := only == "" && fromNumbers[0] == 0
-	if only == "patch" || patchByDefault {
-		return sameMajor && sameMinor, measured
-	}
-	bothDates := version.IsDate(from) && version.IsDate(to) // a new year is not a major step
-	return sameMajor || bothDates, measured
-}
-
-// rolloutTime returns when the phased rollout of r reaches this cluster. The cluster's position, from 0 (first) to 1
-// (last), is the policy's Wariness, or else a hash of the cluster and the release. The result is zero if r has no
-// phased rollout, or a member runs a withdrawn release.
-func (x *facts) rolloutTime(r feed.Release) time.Time {
-	if r.Rollout() == 0 || x.runningWithdrawn() != nil {
-		return time.Time{}
-	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s%s %d", x.shared.Cluster, x.machine, r.Counter))
-	share := float64(binary.BigEndian.Uint32(sum[:])) / (1 << 32)
-	if w := x.shared.policy.Wariness; w != nil {
-		share = *w
-	}
-	return x.clock.Correct(r.Published).Add(time.Duration(share * float64(r.Rollout()))).Truncate(time.Second)
 }
 
 // pick returns the newest release for which whyNot returns nil. If there is none, it returns the most useful reason,
@@ -480,38 +358,4 @@ func (x *facts) whyNotStart(staged string) *tracking.Waiting {
 		return waiting(reasons.PolicyTells, "to install it: start", "%s is staged; the policy is to download", staged)
 	}
 	return x.whyOutsideWindow(staged)
-}
-
-// whyNotDownload returns why the archive of version, which has that digest, must not be downloaded automatically now.
-// It returns nil if it may be.
-func (x *facts) whyNotDownload(version, digest string) *tracking.Waiting {
-	dailyLimitEnd := x.lastAuto.Add(autoGap)
-	if dailyLimitEnd.After(x.now) && x.run.Committed.IsZero() && !x.staged() {
-		return until(dailyLimitEnd, waiting(reasons.DailyLimit,
-			"if the release is healthy: commit; or, to install it now: latest",
-			"%s waits: the last automatic upgrade began less than a day ago", version))
-	}
-
-	last := x.shared.Download
-	if last.failedFor(digest) && last.Failed.Until.After(x.now) { // its retry is not due yet
-		return last.Failed
-	}
-	return nil
-}
-
-// whyOutsideWindow returns why the maintenance window keeps the staged version from being installed now. It returns nil
-// if the window is open, or the policy has none.
-func (x *facts) whyOutsideWindow(staged string) *tracking.Waiting {
-	text := x.shared.policy.Window
-	if text == "" {
-		return nil
-	}
-	w, err := window.Parse(text)
-	if err != nil {
-		return waiting(reasons.OutsideWindow, "set the policy again", "%v", err)
-	}
-	if opens := w.Next(x.now); opens.After(x.now) {
-		return until(opens, waiting(reasons.OutsideWindow, "to install it now: start", "%s is staged, and waits for the window %s", staged, text))
-	}
-	return nil
 }

@@ -39,25 +39,35 @@
 //
 // # Files
 //
-//	choose_release.go           which release comes next, or why none does; no I/O; start here
-//	retry_rolled_back.go        which releases are retried, and when
-//	first_seen.go               since when each release has been offered
-//	variant.go                  releases that lack the build of a member's variant
-//	follower.go                 the loop
-//	poll_feed.go                getting the feed from the source or from other members
-//	local_state.go              this machine's state file
-//	survey.go                   gathering the facts; the status
-//	shared_state.go             the state in the record
-//	set_policy.go               validating and setting the policy
-//	fleet_seen_and_notified.go  the state that a fleet keeps in the record instead of local files
-//	request_download.go         requesting a download
-//	download_worker.go          performing that download
-//	download_archive.go         a fleet member's own download of an archive
-//	archives_for_catchup.go     the archives with which a fleet member can catch up
-//	stage_and_start.go          the leader's steps
-//	stop_if_withdrawn.go        stopping an automatic run that the policy or the feed no longer permits
-//	notices.go                  notifying the application
-//	legacy.go                   reading the reports of older library versions
+//	choose_release.go               which release comes next, or why none does; no I/O; start here
+//	already_tried.go                the releases that were tried or unstaged before
+//	required_releases.go            releases that must be installed or committed first
+//	only_patch_or_minor.go          how large a step the policy allows
+//	min_age_rollout_and_window.go   the minimum age, the phased rollout and the maintenance window
+//	daily_limit_between_updates.go  the pause between two automatic updates
+//	retry_rolled_back.go            which releases are retried, and when
+//	first_seen.go                   since when each release has been offered
+//	variant.go                      releases that lack the build of a member's variant
+//	follower.go                     the loop
+//	poll_feed.go                    getting the feed from the source
+//	feed_from_peers.go              exchanging the feed with other members
+//	accept_feed.go                  verifying and storing a feed
+//	local_state.go                  this machine's state file
+//	survey.go                       gathering the facts
+//	status.go                       the status of the feed
+//	shared_state.go                 the state in the record
+//	set_policy.go                   validating and setting the policy
+//	fleet_seen_and_notified.go      the state that a fleet keeps in the record instead of local files
+//	request_download.go             requesting a download
+//	who_downloads.go                finding a member that can reach the source
+//	download_worker.go              performing that download
+//	download_archive.go             a fleet member's own download of an archive
+//	archives_for_catchup.go         the archives with which a fleet member can catch up
+//	stage_and_start.go              the leader's steps
+//	checks_that_block.go            the checks that block an automatic update
+//	stop_if_withdrawn.go            stopping an automatic run that the policy or the feed no longer permits
+//	notices.go                      notifying the application
+//	legacy.go                       reading the reports of older library versions
 //
 // The tests with complete members are in the directory scenariotest.
 package autoupdate

@@ -2,9 +2,13 @@ package autoupdate
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
 func latestOf(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
@@ -76,4 +80,37 @@ func (s *survey) correctTimes() {
 	if j := s.shared.Download; j != nil && j.Failed != nil && !j.Failed.Until.IsZero() {
 		j.Failed.Until = j.Failed.Until.Add(s.clock.Correct(j.Failed.Since).Sub(j.Failed.Since))
 	}
+}
+
+// seenKey identifies a release together with its archives and channels, so that the minimum age starts again when a
+// release is changed or promoted.
+func seenKey(r feed.Release) string {
+	h := sha256.New()
+	for _, a := range r.Archives {
+		fmt.Fprintln(h, a.SHA256)
+	}
+	fmt.Fprintln(h, r.Channels)
+	return fmt.Sprintf("%s %x", r.Version, h.Sum(nil)[:8])
+}
+
+// mergeSeen returns when each release of incoming was first seen, from this machine's times and those of another
+// member. It omits paused releases, and those that neither has seen. The caller holds f.mu.
+func (f *Follower) mergeSeen(incoming *feed.Signed, peerSeen map[string]time.Time) map[string]time.Time {
+	replacesFeed := f.signed != nil && f.signed.Serial != incoming.Serial
+	merged := map[string]time.Time{}
+	for _, release := range incoming.Releases {
+		key := seenKey(release)
+		// The later time wins: one of the two members may have missed a pause, or have a library that counts it.
+		at := latestOf(f.local.Seen[key], peerSeen[key])
+		if at.IsZero() || release.Paused {
+			continue
+		}
+
+		// This machine has not seen the release in its earlier feed, so its age cannot predate the new one.
+		if replacesFeed && f.local.Seen[key].IsZero() {
+			at = latestOf(at, incoming.Issued)
+		}
+		merged[key] = at
+	}
+	return merged
 }

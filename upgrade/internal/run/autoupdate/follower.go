@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -187,24 +185,6 @@ func (f *Follower) Run(ctx context.Context) {
 	}
 }
 
-// scheduleFirstPoll schedules the first poll of this process after pause, or an interval after the last poll in the
-// state file if that is later.
-func (f *Follower) scheduleFirstPoll(pause time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.loadLocal()
-
-	f.nextPoll = time.Now().Add(jitter(pause))
-	due := f.own.CheckedAt.Add(f.c.Interval)
-	plausible := time.Until(due) <= f.c.Interval // the last poll is not dated in the future
-	if due.After(f.nextPoll) && plausible {
-		f.nextPoll = due
-	}
-}
-
-// jitter returns up to a tenth more than d, so that clusters do not poll at the same moment.
-func jitter(d time.Duration) time.Duration { return d + rand.N(d/10+1) }
-
 // round runs one iteration of the loop. It polls the feed if that is due, manages this member's download, and updates
 // the status. On the leader it also applies the policy and sends notifications. It returns the delay until the next
 // round.
@@ -257,26 +237,4 @@ func (f *Follower) roundDelay(members int, pending *tracking.Waiting) time.Durat
 		return min(delay, time.Until(pending.Until))
 	}
 	return delay
-}
-
-// shouldPoll reports whether this member is responsible for polling the feed's source. The leader is. The first three
-// healthy followers stand in if the leader has no feed or keeps failing.
-func (f *Follower) shouldPoll(s *survey) bool {
-	if s.shared.policy.Mode == api.AutoOff {
-		return false
-	}
-	if s.view.Leads() {
-		return true
-	}
-	leader := s.leaderFeed()
-	leaderPolls := leader != nil && leader.Failures < maxFailures
-	if leaderPolls || s.run.Status == tracking.Working {
-		return false
-	}
-
-	healthyFollowers := slices.DeleteFunc(slices.Clone(s.view.Members), func(m cluster.Member) bool {
-		return m.Leader || !m.Healthy
-	})
-	standIns := healthyFollowers[:min(len(healthyFollowers), 3)]
-	return slices.ContainsFunc(standIns, func(m cluster.Member) bool { return string(m.ID) == f.c.Self })
 }

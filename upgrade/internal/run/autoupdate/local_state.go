@@ -1,12 +1,9 @@
 package autoupdate
 
 import (
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"time"
@@ -22,17 +19,6 @@ type localState struct {
 	Seen      map[string]time.Time `json:"seen"`       // as firstSeen returns it
 	CheckedAt time.Time            `json:"checked_at"` // when the source last returned a valid feed
 	Notified  []string             `json:"notified"`   // IDs of the latest notices
-}
-
-// seenKey identifies a release together with its archives and channels, so that the minimum age starts again when a
-// release is changed or promoted.
-func seenKey(r feed.Release) string {
-	h := sha256.New()
-	for _, a := range r.Archives {
-		fmt.Fprintln(h, a.SHA256)
-	}
-	fmt.Fprintln(h, r.Channels)
-	return fmt.Sprintf("%s %x", r.Version, h.Sum(nil)[:8])
 }
 
 func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
@@ -96,60 +82,6 @@ func (f *Follower) saveLocal() error {
 		f.c.Log.Warn("cannot store the feed, the next start forgets its serial", "error", err)
 	}
 	return err
-}
-
-var errNoDir = errors.New("there is no directory for it: set FeedOptions.Dir")
-
-// accept verifies a feed from the source or from another member, and stores it unless it is older than the current one.
-// For a feed from a member, peerSeen holds the times at which that member first saw each release. updateFirstSeen later
-// adds the missing times. The error is an *api.Refusal.
-func (f *Follower) accept(file []byte, peerSeen map[string]time.Time) error {
-	incoming, err := feed.Open(file, f.c.Product, f.c.Keys)
-	if err != nil {
-		return err
-	}
-
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.loadLocal()
-	if f.signed != nil { // the current feed
-		if err := incoming.Follows(f.signed, statePath(f.c.Dir)); err != nil {
-			return err
-		}
-	}
-
-	mergedSeen := f.mergeSeen(incoming, peerSeen)
-	sameFeed := f.signed != nil && f.signed.Serial == incoming.Serial
-	if sameFeed && f.stored && maps.Equal(mergedSeen, f.local.Seen) { // the state file is up to date
-		return nil
-	}
-	f.signed = incoming
-	f.local.File = incoming.File
-	f.local.Seen = mergedSeen
-	f.stored = f.saveLocal() == nil
-	return nil
-}
-
-// mergeSeen returns when each release of incoming was first seen, from this machine's times and those of another
-// member. It omits paused releases, and those that neither has seen. The caller holds f.mu.
-func (f *Follower) mergeSeen(incoming *feed.Signed, peerSeen map[string]time.Time) map[string]time.Time {
-	replacesFeed := f.signed != nil && f.signed.Serial != incoming.Serial
-	merged := map[string]time.Time{}
-	for _, release := range incoming.Releases {
-		key := seenKey(release)
-		// The later time wins: one of the two members may have missed a pause, or have a library that counts it.
-		at := latestOf(f.local.Seen[key], peerSeen[key])
-		if at.IsZero() || release.Paused {
-			continue
-		}
-
-		// This machine has not seen the release in its earlier feed, so its age cannot predate the new one.
-		if replacesFeed && f.local.Seen[key].IsZero() {
-			at = latestOf(at, incoming.Issued)
-		}
-		merged[key] = at
-	}
-	return merged
 }
 
 // Withdrawn returns the maintainer's reason for withdrawing version, or "" if it is not known to be withdrawn.

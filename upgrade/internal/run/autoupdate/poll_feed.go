@@ -1,11 +1,13 @@
 package autoupdate
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
+	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -108,49 +110,6 @@ func asWaiting(err error) *tracking.Waiting {
 	return w
 }
 
-// Report returns the state of this member's feed, for other members. It returns nil if no feed is configured.
-func (f *Follower) Report() *api.PeerFeed {
-	if !f.Follows() {
-		return nil
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.loadLocal()
-	own := f.known()
-	return &own
-}
-
-// Known is like Report, but does not check the state file. It is zero if no feed is configured.
-func (f *Follower) Known() api.PeerFeed {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.known()
-}
-
-// known returns the state of this member's feed. The caller holds f.mu.
-func (f *Follower) known() api.PeerFeed {
-	own := f.own
-	own.Received = f.received.Load()
-	if f.signed != nil {
-		own.Serial = f.signed.Serial
-	}
-	return own
-}
-
-// Signed returns this member's copy of the feed file, after a poll if fresh is set. It implements api.Feed.
-func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, error) {
-	if err := f.checkEnabled(); err != nil {
-		return api.SignedFeed{}, err
-	}
-	if fresh {
-		f.pollNow(ctx)
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.loadLocal()
-	return api.SignedFeed{File: f.local.File, Seen: f.local.Seen}, nil
-}
-
 // pollNow polls the feed for a waiting caller, for at most askTimeout, and then wakes the loop.
 func (f *Follower) pollNow(ctx context.Context) {
 	f.pollWithin(ctx, askTimeout)
@@ -198,62 +157,42 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 	return s, nil
 }
 
-// fetchFromPeer fetches, verifies and stores the feed of the member id, and reports whether that succeeded. With fresh,
-// that member polls the source first.
-func (f *Follower) fetchFromPeer(ctx context.Context, s *survey, id string, fresh bool) bool {
-	limit := 2 * time.Second
-	if fresh {
-		limit += askTimeout
-	}
-	ctx, cancel := wait.Within(ctx, limit)
-	defer cancel()
+// scheduleFirstPoll schedules the first poll of this process after pause, or an interval after the last poll in the
+// state file if that is later.
+func (f *Follower) scheduleFirstPoll(pause time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.loadLocal()
 
-	member, _ := s.view.MemberOf(id)
-	got, err := f.c.Peers.Feed(ctx, member, fresh)
-	if err != nil {
-		return false
+	f.nextPoll = time.Now().Add(jitter(pause))
+	due := f.own.CheckedAt.Add(f.c.Interval)
+	plausible := time.Until(due) <= f.c.Interval // the last poll is not dated in the future
+	if due.After(f.nextPoll) && plausible {
+		f.nextPoll = due
 	}
-	if len(got.File) == 0 { // that member has no feed yet
-		return true
-	}
-	if err := f.accept(got.File, got.Seen); err != nil {
-		s.peerFeedProblem = asWaiting(err)
-		s.peerFeedProblem.Message = "as " + id + " reports it, " + s.peerFeedProblem.Message
-		return false
-	}
-	return true
 }
 
-// Available returns the status of the feed, with all newer releases and what blocks each. With fresh, it polls first.
-// It implements api.Feed.
-func (f *Follower) Available(ctx context.Context, fresh bool) (api.StatusFeed, error) {
-	if err := f.checkEnabled(); err != nil {
-		return api.StatusFeed{}, err
+// jitter returns up to a tenth more than d, so that clusters do not poll at the same moment.
+func jitter(d time.Duration) time.Duration { return d + rand.N(d/10+1) }
+
+// shouldPoll reports whether this member is responsible for polling the feed's source. The leader is. The first three
+// healthy followers stand in if the leader has no feed or keeps failing.
+func (f *Follower) shouldPoll(s *survey) bool {
+	if s.shared.policy.Mode == api.AutoOff {
+		return false
 	}
-	gather := f.survey
-	if fresh {
-		gather = f.refresh
+	if s.view.Leads() {
+		return true
 	}
-	s, err := gather(ctx)
-	if err != nil {
-		return api.StatusFeed{}, err
+	leader := s.leaderFeed()
+	leaderPolls := leader != nil && leader.Failures < maxFailures
+	if leaderPolls || s.run.Status == tracking.Working {
+		return false
 	}
 
-	status := f.status(s)
-	for _, release := range s.newer() {
-		var why *tracking.Waiting
-		if autoDownloads(s.shared.policy) {
-			why = s.whyNotAutomatic(release)
-		} else {
-			why = cmp.Or(s.whyNotLatest(release), s.lostVariant(release))
-		}
-		status.Releases = append(status.Releases, api.FeedRelease{
-			Version:   release.Version,
-			Published: release.Published,
-			Notes:     release.Notes,
-			Required:  release.Required,
-			Waiting:   why,
-		})
-	}
-	return status, nil
+	healthyFollowers := slices.DeleteFunc(slices.Clone(s.view.Members), func(m cluster.Member) bool {
+		return m.Leader || !m.Healthy
+	})
+	standIns := healthyFollowers[:min(len(healthyFollowers), 3)]
+	return slices.ContainsFunc(standIns, func(m cluster.Member) bool { return string(m.ID) == f.c.Self })
 }

@@ -3,14 +3,11 @@ package autoupdate
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -149,55 +146,6 @@ func (f *Follower) trackDownloaderAbsence(s *survey) (tooLong bool) {
 	return time.Since(f.absentSince) >= takeoverAfter
 }
 
-// unstageWithdrawn discards the staged release, which the feed has withdrawn, and then its finished download. It
-// reports whether the first step has succeeded.
-func (f *Follower) unstageWithdrawn(ctx context.Context, s *survey) (changed bool, err error) {
-	remove := func(v *decide.View) tracking.Run { return v.Tombstone("the feed, which has withdrawn it").Run }
-	if err := f.unstage(ctx, s.run.ID, remove); err != nil {
-		return false, err
-	}
-
-	// If the download stayed in the record, an operator would seem to have unstaged the release.
-	return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) {
-		if !shared.Download.running() {
-			shared.Download = nil
-		}
-	})
-}
-
-// storeAttempts writes to the record which releases have been tried, and reports whether a write was due.
-func (f *Follower) storeAttempts(ctx context.Context, s *survey) (changed bool, err error) {
-	if s.run.Status == tracking.Working || s.unready != nil {
-		return false, nil
-	}
-
-	// Only releases that could still be chosen are kept, so the value stays small.
-	keptTried := map[string]string{}
-	for version, outcome := range s.tried {
-		release := s.feed.Find(version)
-		couldBeChosen := release != nil && s.isUpgrade(*release)
-		if couldBeChosen || s.feed == nil { // without a feed, no release can be ruled out
-			keptTried[version] = outcome
-		}
-	}
-
-	// Drop the attempts of all other releases too, except of an installed retry, which may still fail in its bake time.
-	keptAttempts := maps.Clone(s.attempts)
-	maps.DeleteFunc(keptAttempts, func(version string, a attempts) bool {
-		failedBefore := a.Cause != 0
-		installedRetry := failedBefore && slices.Contains(s.versions, version)
-		return keptTried[version] == "" && !installedRetry
-	})
-
-	if maps.Equal(keptTried, s.shared.Tried) && maps.EqualFunc(keptAttempts, s.shared.Attempts, attempts.equal) {
-		return false, nil
-	}
-	return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) {
-		shared.Tried = keptTried
-		shared.Attempts = keptAttempts
-	})
-}
-
 // updateIfUnchanged applies change to the shared state in the record. It does nothing if that state has changed since s
 // was gathered.
 func (f *Follower) updateIfUnchanged(ctx context.Context, s *survey, change func(*sharedState)) error {
@@ -222,54 +170,6 @@ func (f *Follower) unstage(ctx context.Context, run string, remove func(*decide.
 		next := remove(&v)
 		return &next, nil
 	})
-}
-
-// checkUnattended runs the pre-upgrade checks on all members, for an automatic update. It returns a refusal for failed
-// checks, and also for warnings that an operator would have to confirm.
-func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, skip []string) (api.CheckReport, error) {
-	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true, Rollout: waves, Skip: skip})
-	if err != nil {
-		return report, err
-	}
-
-	// A fleet skips members that are unfit or do not answer, so their warnings do not count. Starting the run limits
-	// how many members may be skipped.
-	skipped := decide.Excused(report.Checks)
-	var checks []api.Check
-	for _, check := range report.Checks {
-		if skipped[check.Member] && check.Severity != api.Blocker {
-			continue
-		}
-		// In a fleet, it is no obstacle that some members run their own checks only when the upgrade starts.
-		if check.ID == api.CheckOwn && f.c.Peers.Relayed() {
-			continue
-		}
-
-		if blocksUnattended(check) {
-			check.Severity = api.Blocker
-			check.Result = api.Fail
-		}
-		if check.Member == "" {
-			check.Member = "the cluster"
-		}
-		checks = append(checks, check)
-	}
-	return report, precheck.Refuse(checks)
-}
-
-// blocksUnattended reports whether check blocks an automatic update, whatever its severity.
-func blocksUnattended(check api.Check) bool {
-	switch check.ID {
-	case api.CheckNextStart, api.CheckOlder, api.CheckSignature, precheck.DataCopy:
-		// An operator would have to confirm the warning.
-		return check.Result == api.Fail
-	case precheck.Container, precheck.InPackage:
-		// A container image or package manager would restore its own version, even if the check is skipped.
-		return check.Result == api.Fail || check.Result == api.Skipped
-	case api.CheckOwn:
-		return check.Result == api.NotRun
-	}
-	return false
 }
 
 // start runs all checks and polls the feed once more, and then starts the upgrade to the staged release. It returns

@@ -116,3 +116,19 @@ func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
 		return &next, nil
 	})
 }
+
+// unstageWithdrawn discards the staged release, which the feed has withdrawn, and then its finished download. It
+// reports whether the first step has succeeded.
+func (f *Follower) unstageWithdrawn(ctx context.Context, s *survey) (changed bool, err error) {
+	remove := func(v *decide.View) tracking.Run { return v.Tombstone("the feed, which has withdrawn it").Run }
+	if err := f.unstage(ctx, s.run.ID, remove); err != nil {
+		return false, err
+	}
+
+	// If the download stayed in the record, an operator would seem to have unstaged the release.
+	return true, f.updateIfUnchanged(ctx, s, func(shared *sharedState) {
+		if !shared.Download.running() {
+			shared.Download = nil
+		}
+	})
+}

@@ -1,11 +1,9 @@
 package autoupdate
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -128,70 +126,6 @@ func (s *survey) membersToAsk() []cluster.Member {
 	return members
 }
 
-// adoptNewestFeed updates this member's feed if another member reports a newer one. It fetches the feed from that
-// member, or in a fleet schedules a poll of the source.
-func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
-	newest := f.c.Self // the member with the highest serial so far
-	for id, report := range s.answers {
-		if report.Feed != nil && report.Feed.Serial > s.answers[newest].Feed.Serial {
-			newest = id
-		}
-	}
-	if newest == f.c.Self {
-		return
-	}
-	if !f.c.Peers.Relayed() { // outside a fleet, members reach each other directly
-		f.fetchFromPeer(ctx, s, newest, false) // false: that member need not poll the source first
-		return
-	}
-
-	// A fleet communicates through the record, for which a feed is too large. The loop polls the source instead, so
-	// that no request waits for it.
-	if s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
-		alreadyScheduled := f.behind.Swap(true)
-		if !alreadyScheduled {
-			f.Wake()
-		}
-	}
-}
-
-// sourceFor returns member if its last poll succeeded, or else another member that has polled successfully since member
-// began to fail. If there is none, it returns member's problem.
-func (s *survey) sourceFor(member string, interval time.Duration) (string, *tracking.Waiting) {
-	problem := s.answers[member].Feed.Problem
-	if problem == nil {
-		return member, nil
-	}
-	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
-		a := s.answers[id].Feed
-		reachesSource := a != nil && a.Problem == nil && s.now.Sub(a.CheckedAt) < 2*interval
-		if reachesSource && !a.CheckedAt.Before(problem.Since) {
-			return id, nil
-		}
-	}
-	return "", problem
-}
-
-// findSource sets s.downloader to a member that can reach the feed's source, and s.problem if the feed is unreachable,
-// invalid or expired. It prefers the leader.
-func (s *survey) findSource(interval time.Duration) {
-	first := s.leaderID()
-	if s.leaderFeed() == nil {
-		first = s.view.Self
-	}
-	s.downloader, s.problem = s.sourceFor(first, interval)
-	if !s.view.Leads() { // the leader polls the source, and a member's forged feed must not block it
-		s.problem = cmp.Or(s.problem, s.peerFeedProblem)
-	}
-	if s.feed == nil || s.problem != nil {
-		return
-	}
-	if no := s.feed.Expired(s.now); no != nil {
-		s.problem = asWaiting(no)
-		s.problem.Since = s.feed.Expires
-	}
-}
-
 // summarizeMembers collects the members' versions, platforms and highest release counter in s. It sets s.unready if a
 // member's state blocks automatic updates.
 func (s *survey) summarizeMembers() {
@@ -278,180 +212,10 @@ func (s *survey) addMember(id string, report *api.PeerReport) {
 	}
 }
 
-// collectAttempts fills s.tried and s.attempts with the versions that were tried before and their outcomes, from the
-// record and the members' reports. This keeps a failed or rejected release from being chosen again. It also sets
-// s.lastAuto, from which the daily limit on automatic upgrades counts.
-func (s *survey) collectAttempts(history []tracking.Ending) {
-	s.tried = map[string]string{}
-	maps.Copy(s.tried, s.shared.Tried)
-	s.attempts = map[string]attempts{}
-	maps.Copy(s.attempts, s.shared.Attempts)
-
-	// Include the run that has just ended if the history lacks it, because writing the history may have failed.
-	if current, ended := s.run.Ending(); ended && !(tracking.History{Runs: history}).Has(current.ID) {
-		history = append([]tracking.Ending{current}, history...)
-	}
-	for _, ending := range slices.Backward(history) { // oldest first
-		s.addEnding(ending)
-	}
-
-	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
-		s.addLocalRollbacks(s.answers[id])
-		for _, version := range s.answers[id].Failed {
-			s.tried[s.feedSpelling(version)] = "was rolled back on " + id
-		}
-	}
-	for _, retracted := range s.run.Fleet.Retracted {
-		s.tried[s.feedSpelling(retracted.Version)] = "has failed its migration"
-		s.addAttempt(retracted.Version, byOperator, time.Time{})
-	}
-	s.addFleetRollbacks()
-	s.addUnstaged()
-}
-
-// addEnding adds a run of the history to s.tried, s.attempts and s.lastAuto. Runs must be added oldest first.
-func (s *survey) addEnding(run tracking.Ending) {
-	if run.CancelledBy == autoBy { // the update policy stopped the run before any member was changed
-		return
-	}
-	run.From = s.feedSpelling(run.From)
-	run.To = s.feedSpelling(run.To)
-	stillInstalled := slices.Contains(s.versions, run.To) // a member runs the version that the run installed
-
-	if !run.Started.IsZero() {
-		s.addRun(run)
-		switch {
-		case run.Kind == tracking.KindRollback:
-			s.tried[run.From] = "was rolled back" + decide.By(run.By)
-		case run.Result != tracking.EndFinished:
-			s.tried[run.To] = "did not succeed in run " + run.ID
-		case stillInstalled:
-			delete(s.tried, run.To)
-		default:
-			s.tried[run.To] = "has run here before"
-		}
-	}
-
-	countsForDailyLimit := run.By == autoBy && stillInstalled && !s.withdrawn(run.To)
-	if countsForDailyLimit && !s.clock.Implausible(run.Started) {
-		s.lastAuto = latestOf(s.lastAuto, s.clock.Correct(run.Started))
-	}
-}
-
-// addUnstaged excludes a release that an operator has unstaged from automatic updates.
-func (s *survey) addUnstaged() {
-	run := &s.run
-	if run.Status != tracking.None { // an unstaged run stays in the record with this status
-		return
-	}
-
-	unstagedAfterFailure := run.Reason != "" && run.CancelledBy == "" && run.Kind != tracking.KindRollback
-	if unstagedAfterFailure {
-		s.addAttempt(run.Archive.Version, byOperator, time.Time{})
-	}
-	if s.downloadUnstagedByOperator() {
-		s.tried[run.Archive.Version] = "was unstaged by an operator"
-		s.addAttempt(run.Archive.Version, byOperator, time.Time{})
-	}
-}
-
-// downloadUnstagedByOperator reports whether the release of s.run, which is an unstaged run, was downloaded from the
-// feed and then unstaged by an operator before it started.
-func (s *survey) downloadUnstagedByOperator() bool {
-	download := s.shared.Download
-	if download == nil || download.Version != s.run.Archive.Version || !s.run.Started.IsZero() {
-		return false
-	}
-	if s.run.CancelledBy == decide.ByMemory {
-		return false // the fleet has unstaged it, because a restored backup had brought back a rolled-back release
-	}
-	if download.Run == s.run.ID {
-		return true
-	}
-
-	// A download that is unstaged while members fetch the archive fails. A full store is a failure of its own.
-	return download.Failed != nil && download.Failed.Reason != reasons.StoreFull
-}
-
 // feedSpelling returns a version as the feed spells it. Its binary, and so the record, may differ by a leading v.
 func (x *facts) feedSpelling(version string) string {
 	if r := x.feed.Find(version); r != nil {
 		return r.Version
 	}
 	return version
-}
-
-// Status returns the feed's section of the status, or nil if this member follows no feed. answers are the reports of
-// the other members.
-func (f *Follower) Status(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) *api.StatusFeed {
-	if !f.Follows() {
-		return nil
-	}
-	s, err := f.buildSurvey(ctx, v, answers)
-	if err != nil {
-		return &api.StatusFeed{Problem: asWaiting(err), Waiting: asWaiting(err)}
-	}
-	status := f.status(s)
-	return &status
-}
-
-// status builds the feed's section of the status from s.
-func (f *Follower) status(s *survey) api.StatusFeed {
-	next := s.nextStep()
-	status := api.StatusFeed{
-		Policy:   s.shared.policy,
-		Problem:  s.problem,
-		Waiting:  next.why,
-		Download: s.downloadStatus(),
-	}
-	// If nothing here prevents the next step, show what has blocked the leader's last attempt at it.
-	if leader := s.leaderFeed(); next.why == nil && leader != nil && next.blockedOn(leader) {
-		status.Waiting = leader.Obstacle
-	}
-	if f.source != nil {
-		status.Source = f.source.String()
-	}
-
-	if s.feed != nil {
-		status.Serial = s.feed.Serial
-		status.Expires = s.feed.Expires
-		status.WithdrawnReleases = map[string]string{}
-		for _, release := range s.feed.Releases {
-			if release.Withdrawn != "" {
-				status.WithdrawnReleases[release.Version] = release.Withdrawn
-			}
-		}
-	}
-	if latest, _ := s.latest(); latest != nil {
-		status.Latest = latest.Version
-	}
-	if running := s.runningWithdrawn(); running != nil {
-		status.Withdrawn = running.Version + " was withdrawn: " + running.Withdrawn
-	}
-
-	// Show the most recent poll of any member.
-	for _, report := range s.answers {
-		if report.Feed != nil && report.Feed.CheckedAt.After(status.CheckedAt) {
-			status.CheckedAt = report.Feed.CheckedAt
-			status.CacheAge = report.Feed.CacheAge
-		}
-	}
-	return status
-}
-
-// downloadStatus returns the last download with its progress, or nil if there is none.
-func (s *survey) downloadStatus() *api.FeedDownload {
-	download := s.shared.Download
-	if download == nil {
-		return nil
-	}
-
-	status := download.FeedDownload
-	downloader := s.answers[download.Member].Feed
-	if download.Run != "" { // it is complete
-		status.Received = download.Size
-	} else if downloader != nil && download.running() {
-		status.Received = downloader.Received
-	}
-	return &status
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
-	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -167,40 +166,6 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 		}
 	}
 	return true, ""
-}
-
-// whyNotRetried returns why a local rollback in the journal keeps this member from installing version now, or "" if
-// none does.
-func (m *Member) whyNotRetried(stored *journal.Journal, version string) string {
-	setback := stored.Setback // the last automatic rollback on this machine
-	failedIndex := slices.IndexFunc(stored.Failed, func(f journal.FailedBinary) bool { return f.Version == version })
-	markedFailed := failedIndex >= 0
-
-	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
-	getsRetry := setback.Version == version && setback.Excused && setback.Repeats+1 < limits.MaxTries
-	switch {
-	case markedFailed && !getsRetry:
-		return fmt.Sprintf("%s was rolled back here, and is not tried again "+
-			"without an upgrade with --skip-check %s: it %s",
-			version, precheck.FailedBefore, stored.Failed[failedIndex].Why)
-	case setback.Version == version && setback.Unexplained: // the exits of that release may have been intended
-		return fmt.Sprintf("%s was rolled back here, and is not tried again without an upgrade: it %s",
-			version, setback.Why)
-	case markedFailed && getsRetry:
-		return m.whyRetryWaits(version, setback.At)
-	}
-	return ""
-}
-
-// whyRetryWaits returns why the retry of version, which was rolled back at the given time and excused, has to wait. It
-// returns "" once RetryGap has passed.
-func (m *Member) whyRetryWaits(version string, rolledBackAt time.Time) string {
-	if m.started.Clock.Since(rolledBackAt) >= limits.RetryGap {
-		return ""
-	}
-	retryAt := m.started.Clock.Correct(rolledBackAt).Add(limits.RetryGap)
-	return fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
-		version, retryAt.Format(time.RFC3339))
 }
 
 // beginFetch starts a goroutine that waits for pause, and then fetches the release that this member needs to catch up

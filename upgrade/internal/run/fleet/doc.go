@@ -2,14 +2,21 @@
 // backend. Package decide has the rules for runs in a fleet, and docs/reference/fleet-members.md is the manual.
 //
 //	join_and_leave.go              joining and leaving; start here
-//	member_id_and_copied_disks.go  the member's ID, the fleet state in its journal, and MinAvailable
+//	member_id_and_copied_disks.go  the member's ID
+//	journal_state.go               the fleet state in the member's journal
+//	min_available.go               the MinAvailable setting
 //	product.go                     keeping two products out of one fleet
 //	publish_readiness.go           the status in the member's report; notifying the application that it is outdated
+//	may_serve_clients.go           whether the fleet lets this member serve
+//	member_reports.go              this member's report for its peers, and reading theirs
+//	database_unreachable.go        whether a release is to blame for an unreachable database
 //	pool_exhausted.go              the alarm for an exhausted connection pool
 //	nudge.go                       making other members reread the record
+//	poll_during_waves.go           polling the record while a wave is near
 //	questions.go                   requests to other members, and their answers
 //	archives.go                    sharing and deleting archives
 //	catchup_fetch_and_install.go   installing the target without a run
+//	catchup_after_rollback.go      whether a target that was rolled back here is tried again
 //	catchup_intermediate.go        using the feed if this member cannot use the target's archive
 //	before_start.go                catching up before the application starts
 //	hung_loop.go                   transferring leadership if the loop hangs, or the member is not ready or behind

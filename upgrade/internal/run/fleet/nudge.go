@@ -12,7 +12,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // Members write these keys in the record instead of sending requests to each other.
@@ -182,52 +181,4 @@ func (m *Member) handleChanges(ctx context.Context, since tracking.Revision,
 // mayHaveChanged reports whether changed, a result of tracking.Store.Wait, covers key. Nil covers all keys.
 func mayHaveChanged(changed []string, key string) bool {
 	return changed == nil || slices.Contains(changed, key)
-}
-
-// The polling intervals of a member in the next wave, and of a leader while a wave is in progress.
-const (
-	nextWaveInterval = time.Second
-	leaderInterval   = 200 * time.Millisecond
-)
-
-// pollDuringWaves runs until ctx is done, and polls the record frequently whenever a run would otherwise wait for this
-// member. Changes normally arrive with heartbeats, which can be most of a minute apart in a large fleet. That would
-// delay every wave, a batch of members that upgrade together.
-func (m *Member) pollDuringWaves(ctx context.Context) {
-	var lastNudge *tracking.Revision // the last revision of this member's nudge key
-	pause := nextWaveInterval
-	for wait.For(ctx, pause) == nil {
-		view := m.lastView()
-		finishesStaging := view.Uploader() == m.id || view.Leads()
-		waveInProgress := view.InWaves() && len(view.Run.Turns) > 0
-		awaitsMembers := waveInProgress || awaitsFetches(&view)
-
-		switch {
-		case finishesStaging && view.StagedInStore() != nil:
-			// The archive is in the store, so staging can end.
-			pause = leaderInterval
-			m.finishStaging(ctx, view.Run)
-		case view.Leads() && awaitsMembers:
-			pause = leaderInterval
-			_, _, _ = m.backend.Record().Wait(ctx, "") // makes the backend check for changes and wake the loop
-		case view.ComesNext():
-			// This member waits for its turn. A new revision of its nudge key means that it must reread the record.
-			pause = nextWaveInterval
-			_, revision, err := m.backend.Record().Load(ctx, nudgeKey(m.id))
-			changed := lastNudge == nil || *lastNudge != revision
-			if err == nil && changed {
-				lastNudge = &revision
-				m.Reread()
-			}
-		default:
-			pause = nextWaveInterval
-			lastNudge = nil
-		}
-	}
-}
-
-// awaitsFetches reports whether the leader may be waiting for members to fetch the archive and run their checks. That
-// happens in an active run whose members delay the download until their wave. The leader then polls more often.
-func awaitsFetches(v *decide.View) bool {
-	return v.FetchesByWave() && v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
 }

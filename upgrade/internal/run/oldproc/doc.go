@@ -1,6 +1,7 @@
 // Package oldproc manages the old processes of hand-overs, which may keep running for hours to finish their work.
 //
-//	this_process_retires.go  this process as the old one: it stops writing, and watches for a reason to exit
+//	this_process_retires.go  this process as the old one: it stops writing
+//	when_to_exit.go          it watches for a reason to exit
 //	fence.go                 its read-only view of the record
 //	list_and_stop.go         this process as the new one: listing, reporting and stopping old processes
 //

@@ -10,25 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/linger"
-	"github.com/leaderlast/leaderlast/internal/version"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/oldfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
-)
-
-const (
-	watchInterval = 250 * time.Millisecond
-	fleetInterval = 2 * time.Second // each poll costs a database query
-	countInterval = 2 * time.Second // in a fleet, each new count costs a write to the record
 )
 
 // A Self manages this process's role as the old process of a hand-over. Set the exported fields before its first use.
@@ -266,100 +255,5 @@ func (h *handOver) update(edit func()) {
 
 	if h.file != nil && *entry != before {
 		_ = entry.Write(h.file) // on error, the lock on the file still shows that the process lives
-	}
-}
-
-// watch asks this old process to exit once its version is outdated or rolled back, or too many newer old processes
-// exist. ownDigest identifies its binary.
-func (h *handOver) watch(ownDigest archive.Digest) {
-	ownVersion := h.Started.Identity.Version
-	installedAtHandOver := h.Started.Journal.Now().New
-	wereTooMany := false
-	for wait.For(h.stopCtx, watchInterval) == nil {
-		// The journal on disk shows what the successors have installed. A rolling restart does not update it, so it may
-		// predate a manual installation. After such a restart, trust it only once it names another installed binary.
-		onDisk, err := journal.Load(h.Started.Program)
-		mayBeStale := h.entry.Restart != "" && onDisk.New == installedAtHandOver
-		if err == nil && !mayBeStale {
-			if why := whyObsolete(onDisk, ownDigest, ownVersion); why != nil {
-				h.requestStop(why)
-			}
-		}
-
-		// A barrier file may also bar this version from the data.
-		if why := h.Started.Barrier().Check(ownVersion, ownDigest, barrier.NoWayBack); why != nil {
-			h.requestStop(why)
-		}
-
-		// Require two polls in a row, since a process without work is briefly listed as an old one.
-		limit := h.limit()
-		tooMany := limit > 0 && h.countNewer() >= limit
-		if tooMany && wereTooMany {
-			h.requestStop(fmt.Errorf("there were more old processes than HandOverConfig.MaxOld (%d)", limit))
-		}
-		wereTooMany = tooMany
-	}
-}
-
-// limit returns how many old processes may keep finishing their work after hand-overs. It returns 0, for no limit,
-// until the successor has taken over permanently.
-func (h *handOver) limit() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.terms.Limit
-}
-
-// countNewer counts the processes that were replaced after this one, and are still finishing their work. If there are
-// too many, this process exits.
-func (h *handOver) countNewer() (n int) {
-	for _, e := range oldfile.List(h.Started.Program, h.Started.Barrier().Dir) {
-		if e.Alive && e.State == api.OldFinishing && e.Order > h.entry.Order {
-			n++
-		}
-	}
-	return n
-}
-
-// whyObsolete returns why an old process with the given binary and version must exit, according to its successors'
-// journal j. It returns nil if the process may continue.
-func whyObsolete(j journal.Journal, ownDigest archive.Digest, ownVersion string) error {
-	// Exit if another binary has made an irreversible change to the data. That may be the binary of the latest turn
-	// (j.New), or the one that has replaced the rollback target (target.New), and forbidden a rollback to it (Shut).
-	target := j.Target()
-	migrated := j.Migrated() && j.New != ownDigest
-	rollbackForbidden := target != nil && target.Shut && target.New != ownDigest
-	if migrated || rollbackForbidden {
-		return errors.New("its version cannot use the data any more")
-	}
-
-	otherConfirmed := j.Phase == journal.PhaseRunning && j.Confirmed && j.New != ownDigest
-	if !otherConfirmed {
-		return nil
-	}
-
-	// Another binary was accepted. That was a rollback if its version is older. If the versions cannot be compared, the
-	// journal decides.
-	order, ordered := version.Compare(ownVersion, j.NewVersion)
-	rolledBack := order > 0 // this process has the newer version
-	if !ordered {
-		rolledBack = j.IsRollback()
-	}
-	if rolledBack {
-		return errors.New("its version was rolled back")
-	}
-	return nil
-}
-
-// watchFleet polls the fleet's record, and asks this old process to exit once its version is too old for the shared
-// data.
-func (h *handOver) watchFleet() {
-	for wait.For(h.stopCtx, fleetInterval) == nil {
-		v, err := h.Fleet.ReadRun(h.stopCtx)
-		v.Local.Version = h.Started.Identity.Version
-		if err == nil && v.Outdated() != "" {
-			closed := func() bool { return true }
-			h.Started.Gate.Closed.Store(&closed)
-			h.requestStop(errors.New("its version cannot use the shared data any more"))
-		}
 	}
 }

@@ -254,26 +254,3 @@ func checkBakeTime(report *api.PeerReport, restarts bool, want *tracking.Restart
 	return refuseMember(report, api.Conflict, reasons.Baking, "is in the bake time of "+bake.Version+", "+obstacle,
 		"wait until "+bake.Until.Format(time.RFC3339)+", or end the bake time with commit")
 }
-
-// checkPath returns a refusal unless the file at the member's path is its running binary, or another one that want is
-// meant to start.
-func checkPath(report *api.PeerReport, want *tracking.Restart) error {
-	unchanged := report.AtPath == "" && report.ProgramPath != ""
-	replaced := report.AtPath == api.AtPathOther
-	startsReplacement := want.Installed && replaced
-	if unchanged || startsReplacement {
-		return nil
-	}
-
-	var remedy string
-	switch {
-	case !report.Packaged:
-		remedy = "restore " + report.Version + " at that path; a restart must not change the version"
-	case replaced:
-		remedy = "to start that file, run restart --installed"
-	default:
-		remedy = "install the package again"
-	}
-	return refuseMember(report, api.NotReady, reasons.WrongDigest,
-		"runs a binary that is no longer the file "+report.ProgramPath, remedy)
-}

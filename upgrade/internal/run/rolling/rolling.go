@@ -8,16 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/replica"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
@@ -156,29 +152,6 @@ func startedByTurn(v *decide.View, currentTurn *tracking.Turn) bool {
 	return currentTurn.Member == v.Self && decide.Permitted(currentTurn) && currentTurn.OldBoot != v.Boot
 }
 
-// superviseUnproven reports whether this is a new process that has not yet stayed ready long enough. If it has lost its
-// turn or run out of time, and its predecessor can take over, superviseUnproven shuts it down.
-func (r *Restarter) superviseUnproven(ctx context.Context, v *decide.View, currentTurn *tracking.Turn,
-	role turnRole) (unproven bool) {
-	if r.confirmed || r.c.BeforeStart {
-		return false
-	}
-	if !v.Local.Restart.Standby { // no predecessor could take over
-		return role == roleNewProcess
-	}
-
-	// The predecessor stands by. This process may go on while it has the turn, and time is left.
-	mayGoOn := role != roleNone && !v.GivesUpRestart() && time.Since(r.c.Started.At) < currentTurn.Confirm
-	if mayGoOn {
-		return true
-	}
-	if marks := r.c.Started.Barrier(); marks.From != "" && marks.Check(currentTurn.From, marks.From) != nil {
-		return false // the predecessor cannot use the data any more, so this process has to stay
-	}
-	r.withdraw(ctx)
-	return true
-}
-
 // observeTimes adds to local how long the restart has been in its current stage, and what is left of the stagger and of
 // a drain's warning to load balancers.
 func (r *Restarter) observeTimes(local *decide.LocalRestart, current *tracking.Restart, currentTurn *tracking.Turn) {
@@ -201,17 +174,6 @@ func (r *Restarter) observeTimes(local *decide.LocalRestart, current *tracking.R
 	}
 }
 
-// observeNewProcess adds to v whether this process, which its turn has started, is ready.
-func (r *Restarter) observeNewProcess(ctx context.Context, v *decide.View, current *tracking.Restart) {
-	if current.Installed && current.Turn.Digest == v.Local.Digest {
-		r.recordReadable(ctx, v, current.Turn.From)
-	}
-	v.Local.Restart.Obstacle = r.checkNewProcess(ctx, current)
-	if r.c.Started.Booted && replica.Advancing() {
-		v.Local.Restart.Replayed = time.Since(r.c.Started.At)
-	}
-}
-
 // observeOldProcess checks this process, which has just got its turn, and adds to v what delays its restart.
 func (r *Restarter) observeOldProcess(ctx context.Context, v *decide.View, current *tracking.Restart) {
 	r.check(ctx, current)
@@ -229,39 +191,6 @@ func (r *Restarter) observeOldProcess(ctx context.Context, v *decide.View, curre
 func (r *Restarter) Interrupt() {
 	r.stage = ""
 	r.readySince = time.Time{}
-}
-
-// checkNewProcess returns why this newly restarted process is not ready, or nil if it is. It sets r.confirmed once the
-// process has been ready for MinHealthy.
-func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
-	if r.confirmed {
-		return nil
-	}
-	ctx, cancel := wait.Within(ctx, limits.ReadyTimeout)
-	defer cancel()
-
-	notReady := func(reason, state string, err error) *tracking.Waiting {
-		r.readySince = time.Time{}
-		return r.waiting(reason, "has a new process that "+state+": "+err.Error(), "look at the log of "+r.c.Self)
-	}
-	if err := r.c.Cluster.Sync(ctx); err != nil {
-		return notReady(reasons.CatchingUp, "is catching up", err)
-	}
-	if err := r.c.Health.Ready(ctx); err != nil {
-		return notReady(reasons.ReadyHookNotReady, "is not ready", err)
-	}
-
-	if r.readySince.IsZero() {
-		r.readySince = time.Now()
-	}
-	minHealthy := current.Rules.MinHealthy
-	if current.Wish == tracking.Cancel {
-		minHealthy = min(minHealthy, decide.CancelGrace)
-	}
-
-	// r.withdrawn is done once this process exits in favor of its predecessor. Such a process is never confirmed.
-	r.confirmed = time.Since(r.readySince) >= minHealthy && r.withdrawn.Err() == nil
-	return nil
 }
 
 // check verifies that this member can be restarted, and sets r.failure if not. It does nothing if the last check is
@@ -292,48 +221,4 @@ func (r *Restarter) fail(ctx context.Context, current *tracking.Restart, err err
 		outcome = "was not drained"
 	}
 	r.failure = r.waiting(no.Reason, outcome+", and keeps running: "+no.Message, remedy)
-}
-
-// askBusy returns why the restart must wait for the application or for a long request. It returns nil if nothing delays
-// the restart, the operator has skipped that check, or BusyTimeout is used up.
-func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
-	skipsBusy := slices.Contains(current.Overrides, api.CheckBusy)
-
-	// r.busy is the last answer, if that was to wait. It is reused until the polling interval of its cause has passed.
-	answerIsRecent := r.busy != nil && time.Since(r.busyAt) < r.delay.Interval
-	if answerIsRecent && !skipsBusy {
-		return r.busy
-	}
-
-	// Forget the last answer, and any work that had outlasted BusyTimeout (overruled).
-	r.busy = nil
-	r.busyAt = time.Now()
-	r.overruled = ""
-	if skipsBusy {
-		r.departure.SkipBusy()
-		return nil
-	}
-
-	var err error
-	r.delay, err = r.departure.Busy(ctx, current.ID)
-	switch {
-	case r.delay.Reason != "":
-		r.busy = r.waiting(reasons.MemberBusy, "is busy: "+r.delay.Reason, "nothing; resume overrules it")
-		r.busy.Until = r.delay.Until.UTC()
-		r.busy.Owner = "BusyTimeout"
-	case errors.Is(err, departure.ErrStillBusy):
-		// BusyTimeout is used up. The unfinished work is reported later, when the restart cuts it off.
-		r.overruled = err.Error()
-	case err != nil:
-		r.c.Log.Warn("the restart does not wait any longer", "because", err)
-	}
-	return r.busy
-}
-
-// waiting returns a status entry about this member for the record. text may come from a hook, and is made printable.
-func (r *Restarter) waiting(reason, text, remedy string) *tracking.Waiting {
-	// A scratch run's event log sanitizes the text.
-	var clean tracking.Run
-	clean.Add(time.Time{}, "", "", text)
-	return &tracking.Waiting{Reason: reason, Member: r.c.Self, Message: r.c.Self + " " + clean.Log[0].Text, Do: remedy}
 }

@@ -251,3 +251,55 @@ func (s seekingAt) ReadAt(p []byte, off int64) (int, error) {
 	}
 	return n, err
 }
+
+// verify verifies an archive in the store against this machine's policy, and unpacks the missing files if they fit. It
+// also returns the space that unpacking needed, which is zero if verification failed earlier.
+func (w storeWriter) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
+	policy := w.stager.c.Trust.Policy()
+	policy.AnyTime = w.anyTime
+	// Floor is the minimum release counter, which prevents downgrades. With allowOlder, AdmitOlder does that below.
+	if w.allowOlder || w.noFloor {
+		policy.Floor = 0
+	}
+
+	// Check calls Room before it unpacks anything.
+	var need archive.Unpacking
+	policy.Room = func(ctx context.Context, u archive.Unpacking) error {
+		need = u
+		if err := w.ensureSpaceToUnpack(ctx, u); err != nil {
+			return err
+		}
+		if w.checkOthers == nil || w.skipSpaceCheck {
+			return nil
+		}
+		return w.checkOthers(ctx, u.Release.Size+u.Release.Unpacked)
+	}
+
+	release, err := archive.Check(ctx, w.store(), digest, policy)
+	if err != nil {
+		return release, need, nameConfigField(err)
+	}
+	if w.allowOlder {
+		if err := w.stager.c.Trust.AdmitOlder(release.Release()); err != nil {
+			return archive.Verified{}, need, err
+		}
+	}
+	return release, need, nil
+}
+
+// verifyForRequest verifies and unpacks a stored archive for an operator's request, and returns errors as an
+// *api.Refusal. It stops when the server shuts down, because a large archive takes seconds, and shutdown waits for open
+// requests.
+func (w storeWriter) verifyForRequest(ctx context.Context, digest archive.Digest) (archive.Verified, error) {
+	life := w.stager.c.Life
+	ctx, cancel := life.Bound(ctx)
+	defer cancel()
+	rel, _, err := w.verify(ctx, digest)
+	if err == nil {
+		return rel, nil
+	}
+	if no := life.ShuttingDown(); no != nil {
+		return rel, no
+	}
+	return rel, RefuseArchive(err)
+}

@@ -1,14 +1,9 @@
 package turn
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
@@ -89,53 +84,4 @@ func (c *Checker) restored() bool {
 // withdrawn reports whether the feed says that version was withdrawn.
 func (c *Checker) withdrawn(version string) bool {
 	return c.c.Machine.Withdrawn != nil && c.c.Machine.Withdrawn(version) != ""
-}
-
-// Unreadable returns why the previous binary could not read the data if the binary on trial were rolled back, or "" if
-// it could. known is false if that could not be determined.
-func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
-	// If the data were copied before the trial, the previous binary can always start with that copy. Replicated data
-	// are never restored from one.
-	if c.Data.Copies() {
-		members, err := c.Cluster.Members(ctx)
-		if !replicated(&decide.View{Self: c.Self, Members: members}) {
-			return "", err == nil
-		}
-	}
-	return c.AskReadable(ctx, c.journal().OldVersion)
-}
-
-// AskReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
-// "". known is false if there is no reliable answer now, for example because the hook timed out.
-func (c *Checker) AskReadable(ctx context.Context, version string) (why string, known bool) {
-	// Escaped means that the running binary was installed because the previous one crashed on an entry of the log. The
-	// hook is not asked then. The crash is known to be the fault of the previous binary once the running one has caught
-	// up, and has thus applied that entry.
-	if c.journal().Escaped {
-		if !c.Health.CaughtUp(ctx, 0) {
-			return "", false
-		}
-		return version + " crashes on an entry of the log", true
-	}
-	if c.c.Readable == nil {
-		return "", true
-	}
-
-	err := c.readable(ctx, version)
-	if err == nil {
-		return "", ctx.Err() == nil
-	}
-
-	saved := c.journal()
-	if c.Started.OutOfDescriptors() {
-		// The hook could not open the data, so its last answer stands.
-		return cmp.Or(saved.Unreadable, saved.Bake.NoRollback), false
-	}
-	why = fmt.Sprintf("%s cannot read the data: %v", version, err)
-	return why, ctx.Err() == nil && !hookTimedOut(err)
-}
-
-// hookTimedOut reports whether err means that a hook gave no answer within its time limit.
-func hookTimedOut(err error) bool {
-	return errors.Is(err, cutoff.ErrAbandoned) || errors.Is(err, context.DeadlineExceeded)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // ForRollback checks this machine for the rollback r, before r is written to the record. The rollback may still be
@@ -209,61 +208,6 @@ func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journa
 	}
 
 	return c.checkData(ctx, v, target, restore)
-}
-
-// checkData returns a refusal unless the old version of target can read the current data. With restore, the Readable
-// hook is not asked, and the pre-upgrade copy must be restorable instead.
-func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.RollbackTarget,
-	restore bool) *api.Refusal {
-	to := target.OldVersion
-	barrier := c.Started.Barrier().Check(to, "")
-	facts := reversal.Facts{reversal.Migrated: target.Shut, reversal.Barrier: barrier != nil}
-
-	// The hook may be slow, so it is asked only if nothing else forbids the rollback.
-	var hookErr error
-	asksHook := !restore && c.c.Readable != nil
-	if asksHook && reversal.Decide(facts, reversal.OnRequest).Allows() {
-		hookErr = c.readable(ctx, to)
-		hangs := hookTimedOut(hookErr)
-		facts[reversal.Unanswered] = hangs
-		facts[reversal.Unreadable] = hookErr != nil && !hangs
-	}
-
-	switch reversal.Decide(facts, reversal.OnRequest).Reason {
-	case reversal.Migrated:
-		why := fmt.Sprintf("has data that %s cannot read any more, according to %s", to, target.NewVersion)
-		return c.refuse(reasons.DataNotReadable, why, rollForward)
-	case reversal.Barrier:
-		return c.refuse(reasons.DataNotReadable, "has data that "+to+" cannot read: "+barrier.Error(), rollForward)
-	case reversal.Unanswered:
-		why := fmt.Sprintf("cannot check whether %s can read the data: %v", to, hookErr)
-		return c.refuse(reasons.DataNotReadable, why,
-			"its Readable hook hangs: restart that server and repeat the rollback, or stop it and use put-back")
-	case reversal.Unreadable:
-		return c.refuseUnreadable(v, to, hookErr)
-	}
-
-	if !restore {
-		return nil
-	}
-	if c.c.Machine.Method.Overlaps {
-		return c.Data.mayRestoreInHandOver(v, to)
-	}
-	return c.Data.mayRestore(v, to)
-}
-
-// refuseUnreadable returns the refusal for data that the version to cannot read, as the Readable hook has reported with
-// cause. The remedy offers to restore the copy of the data, if that is possible.
-func (c *Checker) refuseUnreadable(v *decide.View, to string, cause error) *api.Refusal {
-	remedy := rollForward
-	if c.Data.mayRestore(v, to) == nil {
-		remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " +
-			rollForward
-	}
-
-	refusal := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), remedy)
-	refusal.Err = cause
-	return refusal
 }
 
 // checkMachine runs the checks of package precheck for a rollback to target, and probes that binary. restore is whether

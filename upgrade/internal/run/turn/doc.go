@@ -2,19 +2,23 @@
 // Readable and Committed hooks. Package departure stops the application, and package decide chooses when each step is
 // due. There are four main types:
 //
-//	Checker   check*.go                   running the checks of package precheck, and probing the new binary
+//	Checker   check*.go                   running the checks of package precheck
+//	          probe_new_binary.go         probing the new binary
 //	Turn      prepare.go                  writing the journal, and the new binary next to the old one
 //	          drain_and_ask.go            draining, and requesting the restart
 //	          postpone_while_busy.go      asking the application whether the restart must wait
 //	          leadership_transfer.go      leadership transfer, with backoff
 //	          install_and_restart.go      stop, install and restart, in a crash-safe order
+//	          restart_permission.go       checking and renewing the permission to restart
+//	          abort_restart.go            undoing a restart that has failed
 //	          cut_work.go                 the time limits of these steps in a rollback, and reporting aborted work
 //	          failed_handover.go          resuming after a failed hand-over
 //	          restart_same_binary.go      restarting without an installation, for package rolling
 //	          report.go                   writing this member's report
 //	          collect_failed_output.go    collecting the output of a failed binary
 //	          cleanup.go                  cleaning up after a turn
-//	          commit_deletes_previous.go  deleting the previous binaries, and calling the Committed hook
+//	          commit_deletes_previous.go  deleting the previous binaries
+//	          call_committed_hook.go      calling the Committed hook
 //	Trial     trial*.go                   the health of the new binary, its limits, and the end of its trial
 //	Shutdown  shutdown.go                 stopping this server for an automatic rollback by package guard
 //

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/linger"
@@ -238,36 +237,6 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 	return t.abortRestart(ctx, v, progress, err)
 }
 
-// failInstall aborts a restart that has failed with cause before the new binary was installed.
-func (t *Turn) failInstall(ctx context.Context, v *decide.View, progress restartProgress, cause error) error {
-	if ctx.Err() != nil {
-		return nil // shutting down; the next start determines how far the turn got
-	}
-
-	t.Life.Idle()
-	return t.abortRestart(ctx, v, progress, fmt.Errorf("install the new binary: %w", cause))
-}
-
-// abortRestart undoes a restart that has failed with cause. It restores the running binary, and records the failure in
-// the journal, from which the control loop fails the turn. If the application is stopped, it starts that binary again.
-func (t *Turn) abortRestart(ctx context.Context, v *decide.View, progress restartProgress, cause error) error {
-	recordFailure, err := t.undoInstall(ctx, v, progress.installed, cause)
-	t.Log.Error("the restart failed", "error", err)
-	if !progress.stopped { // this process keeps serving
-		t.noteInJournal(recordFailure)
-		return nil
-	}
-
-	saveErr := t.editJournal(recordFailure)
-	t.watchRestart(ctx)
-	if execErr := t.exec(ctx); execErr != nil {
-		err = errors.Join(err, saveErr, execErr)
-		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", err)}
-	}
-	<-ctx.Done() // something else, such as a supervisor, stops this process
-	return nil
-}
-
 // beginInstall does the part of the installation that is possible while the server still serves, to shorten the pause
 // for clients, and returns the rest. It does nothing before a hand-over, in which clients do not wait.
 func (t *Turn) beginInstall(ctx context.Context) (rest *swap.HalfCommit, err error) {
@@ -312,43 +281,6 @@ func (t *Turn) renewStopWait(ctx context.Context, runID string, waiting *trackin
 	})
 }
 
-// undoInstall restores the running binary at its path after the restart has failed with cause. installed means that the
-// installation had succeeded. It returns the journal edit that records the failure, and cause joined with any further
-// error.
-func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
-	cause error) (func(*journal.Journal), error) {
-	// Even a failed installation may have renamed the new binary into place. If not, there is nothing to restore.
-	if !installed && !t.installedDespite(ctx, v, cause) {
-		return markAborted(cause), cause
-	}
-
-	// Record the cause first. Otherwise a crash would make the restored binary look manually installed.
-	_ = t.editJournal(func(j *journal.Journal) { j.Trouble = cause.Error() })
-
-	targetKept, err := t.Binaries.Restore(ctx, t.journal().Back)
-	if err != nil {
-		cause = errors.Join(cause, fmt.Errorf("restore the previous binary: %w", err))
-	}
-
-	abort := markAborted(cause)
-	recordFailure := func(j *journal.Journal) {
-		abort(j)
-		if !targetKept { // the machine no longer has the rollback target that Kept describes
-			j.Kept = nil
-		}
-	}
-	return recordFailure, cause
-}
-
-// installedDespite reports whether the new binary is in place although its installation has failed with cause, which
-// can happen after the rename.
-func (t *Turn) installedDespite(ctx context.Context, v *decide.View, cause error) bool {
-	if errors.Is(cause, swap.ErrChanged) {
-		return false // the file was installed manually, and is left in place
-	}
-	return t.Binaries.Installed(ctx, archive.Digest(v.Run.Turn(t.Self).Digest))
-}
-
 // startNext starts the binary that was just installed. It first prepares the capture of that binary's output, and
 // passes on the connection to the watchdog. In a hand-over, it also lets the new process know that this one stands by.
 func (t *Turn) startNext(ctx context.Context) error {
@@ -377,78 +309,6 @@ func (t *Turn) exec(ctx context.Context) error {
 		t.restarting.Store(false)
 	}
 	return err
-}
-
-// restartUnchanged starts the current binary again, when the application is already stopped but the permission to
-// install the new binary has expired. The next process continues the turn from the record.
-func (t *Turn) restartUnchanged(ctx context.Context) error {
-	t.Log.Warn("restart permission expired while the application was stopping, the new binary is not installed",
-		"lease", t.c.RestartLease)
-	saveErr := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseClaimed })
-
-	t.watchRestart(ctx)
-	if execErr := t.exec(ctx); execErr != nil {
-		return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w",
-			errors.Join(execErr, saveErr))}
-	}
-	<-ctx.Done() // something else, such as a supervisor, stops this process
-	return nil
-}
-
-// checkPermission returns a step that relinquishes the permission to restart, if it has expired or this member has
-// since become the leader. A leader must transfer leadership before it restarts. Otherwise checkPermission returns the
-// zero step.
-func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step, error) {
-	members, err := t.Record.Members(ctx, &v.Run)
-	if err != nil {
-		return decide.Step{}, err
-	}
-	v.Members = members
-	v.Local.LeaseExpired = t.departure.Lease().Expired()
-
-	own := *v.Run.Turn(t.Self)
-	if v.Local.LeaseExpired || v.MustTransferLeadership(own) {
-		return v.ReturnPermission(own), nil
-	}
-	return decide.Step{}, nil
-}
-
-// renewPermission restarts the lease on a standalone server's permission to restart, after a drain that may have been
-// long. No other member has to agree. It returns tracking.ErrConflict if the run, the membership or the installed
-// binary has changed meanwhile.
-func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
-	// The lease counts from before the checks that justify it.
-	renewed := t.departure.Lease()
-	renewed.Sent = time.Now()
-
-	if err := t.permitted(ctx); err != nil {
-		return err
-	}
-	revision, err := t.Record.Revision(ctx)
-	if err != nil {
-		return err
-	}
-	v.Members, err = t.Record.Members(ctx, &v.Run)
-	if err != nil {
-		return err
-	}
-
-	// checkManualInstall comes last, because it may undo the drain.
-	recordChanged := revision != v.Rev || !v.Standalone()
-	if recordChanged || t.checkManualInstall(ctx, &v).Do != decide.ActNothing {
-		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
-	}
-
-	t.departure.Hold(renewed)
-	return nil
-}
-
-// markAborted returns the journal edit for an aborted restart, which makes the turn fail with why.
-func markAborted(why error) func(*journal.Journal) {
-	return func(j *journal.Journal) {
-		j.Phase = journal.PhaseClaimed
-		j.Trouble = why.Error()
-	}
 }
 
 // noteInJournal applies edit to the journal. If the write fails, it logs a warning, and the change still holds for this

@@ -7,16 +7,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
 
-// This file raises and ends the alarm of canary analysis. The coordinator keeps the evidence and the alarm in the run,
+// This file raises the alarm of canary analysis; alarm_ends.go, alarm_pauses_run.go and alarm_of_earlier_release.go
+// have the rest. The coordinator keeps the evidence and the alarm in the run,
 // even after the run has ended. During an alarm, it revokes the turns that have no permission to restart, and pauses
 // the run instead of granting the next turn. Once an operator has resumed the run, it does so only for another
 // finding. When another run replaces this one, the alarm moves to Run.Alarms, where it holds nothing.
-
-// LineAlarmEnded is the type of the transcript line that explains why an alarm has ended.
-const LineAlarmEnded = "canary.cleared"
 
 // warrantsAlarm reports whether the new version performs badly enough to raise the canary alarm, which pauses an
 // upgrade: it is degraded on the leader or by crashes, or on at least a quarter of the members with a verdict.
@@ -108,60 +105,6 @@ func (v *View) updateOwnAlarm() Step {
 // ofCrashes reports whether crashes are the evidence for the alarm a.
 func ofCrashes(a tracking.RunAnalysis) bool { return a.Evidence != nil && a.Evidence.Crashes > 0 }
 
-// maxEarlierAlarms limits Run.Alarms.
-const maxEarlierAlarms = 2
-
-// updateEarlierAlarms is like updateAnalysis, for releases that members have from earlier runs. One step changes one
-// alarm.
-func (v *View) updateEarlierAlarms() Step {
-	const runOver = true // these releases are from earlier runs
-
-	alarms := v.earlierAlarmCandidates()
-	for i, previous := range alarms {
-		next, run := v.nextAlarm(previous, v.verdictsOn(VersionOf(previous)), previous.Held, runOver)
-		neverRaised := previous.Alarm == "" && next.Alarm == ""
-		if run == nil || neverRaised {
-			continue
-		}
-
-		// Store the change, without the candidates and the alarms that have ended.
-		updated := slices.Clone(alarms)
-		updated[i] = next
-		run.Alarms = slices.DeleteFunc(updated, func(a tracking.RunAnalysis) bool { return a.Alarm == "" })
-		return writeRun(*run)
-	}
-	return Step{}
-}
-
-// earlierAlarmCandidates returns the analyses of earlier runs' releases whose alarms may have to be raised or updated:
-// Run.Alarms, plus a new entry for each other such release that a member reports as degraded, up to maxEarlierAlarms.
-func (v *View) earlierAlarmCandidates() []tracking.RunAnalysis {
-	candidates := slices.Clip(v.Run.Alarms)
-	for _, member := range v.Members {
-		result := analysisIn(v.Reports[string(member.ID)])
-		degradedEarlier := result != nil && result.Verdict == tracking.VerdictDegraded && result.Run != v.Run.Chain()
-		if !degradedEarlier || len(candidates) >= maxEarlierAlarms {
-			continue
-		}
-
-		if !v.hasAlarmEntry(candidates, result.Version) {
-			candidates = append(candidates, tracking.RunAnalysis{Of: result.Run, Evidence: result})
-		}
-	}
-	return candidates
-}
-
-// hasAlarmEntry reports whether entries, or the analysis of the current run, already cover alarms about version.
-func (v *View) hasAlarmEntry(entries []tracking.RunAnalysis, version string) bool {
-	covers := func(entry tracking.RunAnalysis) bool {
-		if entry.Of == v.Run.ID && entry.Alarm == "" {
-			return false // an analysis of the current run counts only while it has an alarm
-		}
-		return VersionOf(entry) == version
-	}
-	return slices.ContainsFunc(entries, covers) || covers(v.Run.Analyzed())
-}
-
 // nextAlarm applies the members' verdicts to previous, the stored analysis of a release: it raises or ends the alarm,
 // or updates the evidence. It returns the new analysis, and a draft of the run with any transcript line, or nil if
 // nothing has changed. overruled means that an operator has overruled the alarm, and runOver that the release's run is
@@ -236,23 +179,6 @@ func (v *View) raiseAlarm(state tracking.RunAnalysis, count verdictCount) (track
 	return state, run
 }
 
-// endAlarm returns state without its alarm, and a draft of the run that gives the reason.
-func (v *View) endAlarm(state tracking.RunAnalysis, reason string) (tracking.RunAnalysis, *tracking.Run) {
-	state.Alarm = ""
-	state.AlarmAt = time.Time{}
-	state.Degraded = nil
-
-	// An outage that has ended is not accepted for the future.
-	if v.Run.Status != tracking.Working {
-		isOutage := func(key string) bool { return key == finding.Outage }
-		state.Accepted = slices.DeleteFunc(slices.Clone(state.Accepted), isOutage)
-	}
-
-	run := v.draftKeepingWait()
-	run.Add(v.Now, "", LineAlarmEnded, alarmEnded+reason)
-	return state, run
-}
-
 // draftKeepingWait returns a draft of the run for a change that leaves its wait reason as it is.
 func (v *View) draftKeepingWait() *tracking.Run {
 	r := v.Draft()
@@ -311,103 +237,6 @@ func replacesFindings(result, shown *tracking.Analysis) bool {
 	return nowAsLeader || shown.LastGood != result.LastGood || !slices.Equal(shown.Findings, result.Findings)
 }
 
-const alarmEnded = "the alarm of the canary analysis has ended: "
-
-// whyAlarmEnds returns the reason to end the canary alarm of state, or "" if there is no alarm or it continues. count
-// summarizes the members' current verdicts. runOver means that the release's run is not in progress.
-func (v *View) whyAlarmEnds(
-	state tracking.RunAnalysis, count verdictCount, verdict verdicts, overruled, runOver bool,
-) string {
-	if state.Alarm == "" || state.Evidence == nil || count.warrantsAlarm() {
-		return ""
-	}
-
-	version := state.Evidence.Version
-	switch {
-	case !v.Run.Committed.IsZero():
-		return version + " was committed"
-	case overruled && v.replacing(version):
-		// Keep the alarm, because it stores the accepted findings, and a member may still roll back to version.
-		return ""
-	case overruled && runOver:
-		return "an operator has overruled it"
-	case runOver && !v.inUse(version) && !v.replacing(version):
-		return "no member runs " + version + " any more"
-	case v.recoveredFromAlarm(state, count, verdict):
-		return version + " has recovered"
-	}
-	return ""
-}
-
-// recoveredFromAlarm reports whether the release is known to have recovered from alarm, which must have evidence. count
-// summarizes the current verdicts.
-func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount, verdictOf verdicts) bool {
-	evidence := alarm.Evidence
-	if evidence.Final { // the failure is of a kind that cannot recover
-		return false
-	}
-
-	// An alarm about a leader recovers only when the local member, which leads now, has passed as the leader.
-	if evidence.Leader {
-		local := verdictOf(v.Self)
-		passedAsLeader := local != nil && local.Leader && local.Verdict == tracking.VerdictPassed
-		if !passedAsLeader {
-			return false
-		}
-	}
-
-	onceDegraded := alarm.Degraded
-	if len(onceDegraded) == 0 { // an older library version raised the alarm
-		onceDegraded = []string{evidence.Member}
-	}
-
-	// A member that was degraded during the alarm may have lost its verdict since, and is then missing from count. So
-	// both kinds of alarm also look at those members.
-	if ofCrashes(alarm) {
-		return v.crashesAreOver(evidence, onceDegraded, verdictOf) && !count.warrantsAlarm()
-	}
-	return !count.warrantsAlarmWithLost(onceDegraded, verdictOf)
-}
-
-// lostVerdict reports whether a member has lost its verdict or has rolled back, so that a verdictCount omits it.
-func (verdict verdicts) lostVerdict(id string) bool {
-	latest := verdict(id)
-	return latest == nil || latest.Verdict == tracking.VerdictFailed
-}
-
-// crashesAreOver reports whether those of the crashed members that have lost their verdicts count as recovered. They do
-// once they no longer run the release, and ObservationTime has passed since the evidence of the alarm.
-func (v *View) crashesAreOver(evidence *tracking.Analysis, crashed []string, verdict verdicts) bool {
-	for _, id := range crashed {
-		if !verdict.lostVerdict(id) {
-			continue
-		}
-
-		_, listed := v.MemberOf(id)
-		runsRelease := listed && v.runningVersion(id) == evidence.Version
-		if runsRelease || v.Now.Sub(evidence.At) < limits.ObservationTime {
-			return false
-		}
-	}
-	return true
-}
-
-// warrantsAlarmWithLost is like warrantsAlarm, but members of onceDegraded that have lost their verdicts still count as
-// degraded. The release may have killed them, and their replacements are not judged.
-func (c verdictCount) warrantsAlarmWithLost(onceDegraded []string, verdict verdicts) bool {
-	for _, id := range onceDegraded {
-		if !verdict.lostVerdict(id) {
-			continue
-		}
-		if len(onceDegraded) == maxListed {
-			return true // the list is full, so it may omit more such members
-		}
-		c.degraded = append(c.degraded, id)
-		c.judged++
-	}
-	return c.warrantsAlarm()
-}
-
 // replacing reports whether the run is replacing version, which members run again if their trials fail.
 func (v *View) replacing(version string) bool {
 	onTrial := v.Run.Status == tracking.Working || v.anyMember(v.OnTrial)
@@ -422,66 +251,6 @@ func (v *View) inUse(version string) bool {
 	return v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
-// CarryAlarm carries the alarms over to next, the run that replaces the current one.
-func (v *View) CarryAlarm(next *tracking.Run) {
-	if next.ID == v.Run.ID {
-		return
-	}
-	v.carryLastGood(next)
-
-	// A commit ends all alarms.
-	if !v.Run.Committed.IsZero() {
-		next.Alarms = nil
-		return
-	}
-
-	// The list of alarms from earlier runs is passed on. That leaves the alarm of the ending run itself, if any.
-	next.Alarms = v.Run.Alarms
-	ending := v.Run.Analyzed()
-	if ending.Alarm == "" {
-		return
-	}
-	ending.Deferred = nil
-
-	// A retry takes that alarm over as its own, unless it is about crashes.
-	if next.RetryOf == v.Run.ID && !ofCrashes(ending) {
-		ending.Of = next.ID
-		ending.Held = false // the alarm can pause the retry, even if an operator had overruled it
-		next.Analysis = ending
-		return
-	}
-
-	// Otherwise the alarm joins the list of earlier alarms. It displaces one for the same version, or the oldest one if
-	// the list is full.
-	ending.Held = v.alarmOverruled() // in that list, Held means overruled
-	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(ending) }
-	others := slices.DeleteFunc(slices.Clone(next.Alarms), sameVersion)
-	excess := max(0, len(others)+1-maxEarlierAlarms)
-	next.Alarms = append(others[excess:], ending)
-}
-
-// OverruleAlarms returns the run, which must not be in progress, with all its alarms overruled by the operator by. The
-// leader removes such an alarm once the members no longer report its cause.
-func (v *View) OverruleAlarms(by string) *tracking.Run {
-	run := v.Draft()
-
-	// Held on a run that is not paused marks its alarm as overruled.
-	if run.Analyzed().Alarm != "" {
-		run.Analysis.Held = true
-		run.Wish = tracking.Go
-		run.PausedBy = ""
-		run.PausedAt = time.Time{}
-	}
-
-	run.Alarms = slices.Clone(run.Alarms)
-	for i := range run.Alarms {
-		run.Alarms[i].Held = true
-	}
-
-	run.Add(v.Now, "", "run.resumed", "the alarm was overruled"+By(by))
-	return &run
-}
-
 // supersedes reports whether a member's new canary verdict replaces its old one in the result that the run keeps for
 // operators.
 func supersedes(verdict, old string) bool {
@@ -494,100 +263,4 @@ func supersedes(verdict, old string) bool {
 		return old != tracking.VerdictPassed
 	}
 	return true
-}
-
-// pausedForAlarm reports whether the run is paused by canary analysis, rather than by an operator or the update policy.
-func (v *View) pausedForAlarm() bool {
-	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
-}
-
-// alarmHolds reports whether a canary alarm forbids further restarts.
-func (v *View) alarmHolds() bool {
-	state := v.Run.Analyzed()
-	if state.Alarm == "" || v.alarmOverruled() {
-		return false
-	}
-
-	// The alarm does not hold if the version being replaced (From) can no longer read a fleet's shared data, because
-	// the members that run it would stay out of service.
-	if v.tooOld(v.Run.From) {
-		return false
-	}
-	if v.Run.Kind == tracking.KindRollback && !v.mayHoldRollback(state) {
-		return false
-	}
-
-	// The alarm does not hold if the release is degraded only in comparison with the last good version. It is then no
-	// worse than the release that it replaces, and a dependency may be at fault.
-	if state.Evidence != nil && state.Evidence.LastGood != "" {
-		return false
-	}
-
-	// Crashes hold a run only if they affect a quarter of the upgraded members, or if so many members have crashed that
-	// the list is full, and their number is unknown.
-	if ofCrashes(state) {
-		crashed := len(state.Degraded)
-		return crashed == maxListed || limits.AlarmOneIn*crashed >= v.countUpgraded(v.Members)
-	}
-	return true
-}
-
-// alarmOverruled reports whether an operator has resumed the run in spite of a canary alarm: the alarm has paused the
-// run before (Held), and that pause has been lifted. Cancelling the paused run does not count.
-func (v *View) alarmOverruled() bool { return overruled(&v.Run) }
-
-// overruled is like View.alarmOverruled, for any run.
-func overruled(r *tracking.Run) bool { return r.Analyzed().Held && r.PausedBy != ByAnalysis }
-
-// holdFinally returns the step that raises the alarm for a failure of member that cannot recover, even if an operator
-// has overruled an earlier alarm. asLeader tells the leader's trial from the snapshot trial.
-func (v *View) holdFinally(member string, asLeader bool, text string) Step {
-	evidence := &tracking.Analysis{
-		Run:     v.Run.Chain(),
-		Member:  member,
-		Version: v.RunVersion(),
-		Verdict: tracking.VerdictDegraded,
-		At:      v.Now,
-		Leader:  asLeader,
-		Final:   true,
-		Text:    text,
-	}
-
-	state := withAccepted(v.Run.Analyzed(), v.alarmOverruled())
-	state.Evidence = evidence
-	state.Alarm = verdictCount{first: evidence}.alarmText()
-	state.AlarmAt = v.Now
-	state.Degraded = []string{member}
-	state.Held = false // so that the alarm pauses the run again
-
-	run := v.Draft()
-	run.Analysis = state
-	run.Add(v.Now, "", "canary.alarm", state.Alarm)
-	return writeRun(run)
-}
-
-// heldBefore reports whether holdFinally has raised the alarm of this run for that trial.
-func (v *View) heldBefore(asLeader bool) bool {
-	evidence := v.Run.Analyzed().Evidence
-	return evidence != nil && evidence.Final && evidence.Leader == asLeader
-}
-
-// holdForAlarm returns the step that pauses the run for a canary alarm. It returns the zero Step if the next turn may
-// be granted.
-func (v *View) holdForAlarm() Step {
-	if !v.alarmHolds() {
-		return Step{}
-	}
-
-	// Held keeps the alarm from pausing the run again after an operator resumes.
-	state := v.Run.Analyzed()
-	state.Held = true
-
-	run := v.Draft()
-	run.Analysis = state
-	run.Wish = tracking.Pause
-	run.PausedBy = ByAnalysis
-	run.PausedAt = v.Now
-	run.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+state.Alarm)
-	return writeRun(run)
 }

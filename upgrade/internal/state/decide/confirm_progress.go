@@ -7,7 +7,6 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -216,34 +215,6 @@ func unconfirmedWait(member, why string) *tracking.Waiting {
 // restartOrRollBack returns the advice for an operator whose upgrade is blocked by the stalled member id.
 func restartOrRollBack(id string) string {
 	return "look at the log of " + id + "; restart it, and the upgrade continues; or roll back"
-}
-
-// byFitness sorts due, the members that await a turn, by the condition of their replicas. It keeps the order of those
-// with the same rank.
-func (v *View) byFitness(due []string) []string {
-	if v.Fleet {
-		return due
-	}
-
-	const first, unchanged, last = -1, 0, 1
-	rank := func(id string) int {
-		standing := v.standing(id)
-		if standing.Stalled {
-			return first // the others wait for it
-		}
-		if standing.LeaderFailure != "" && v.Run.ID == LeaderRollback(standing.Run) {
-			return first // its failure has caused the rollback in progress
-		}
-		if standing.Damaged != "" && v.holdsQuorum(id) {
-			return last // it cannot be compared with the others
-		}
-		return unchanged
-	}
-
-	if !slices.ContainsFunc(due, func(id string) bool { return rank(id) != unchanged }) {
-		return due
-	}
-	return stable.Sorted(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })
 }
 
 // UnfitToLead reports whether leadership must not be transferred to a member. That is so if it is not known to be

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// This file has the coordinator's steps for one active turn. The gates that the turn passes are in gates.go.
+// This file has the coordinator's steps for one active turn. The gates that the turn passes are in gates.go and
+// health_gate.go.
 //
 // On cancellation, a grant is revoked, a prepared binary is removed, and a restart that has begun is completed. A
 // standalone server that is still draining returns its permission. The coordinator does not wait for an unhealthy new
@@ -16,9 +16,6 @@ import (
 
 // budgetRewrite is how often a turn's remaining time is written to the record, for the next coordinator.
 const budgetRewrite = time.Minute
-
-// unreachableAfter is how long a member may be unreachable in its turn before the record mentions it.
-const unreachableAfter = 3 * time.Second
 
 // reasonGrace is how long the coordinator waits for a member that restarted with the wrong binary to report why, and to
 // be seen as healthy. Otherwise the run would fail with a less useful reason, such as a timeout.
@@ -83,28 +80,6 @@ func (v View) coordinateTurn(turn tracking.Turn) Step {
 	return Step{}
 }
 
-// timeOutTurn returns the coordinator's step for a turn that has no time left.
-func (v *View) timeOutTurn(turn tracking.Turn) Step {
-	// No member may restart after the run has been declared failed.
-	if v.mayStillRestart(turn) {
-		return Step{Wait: v.Plan.Rules.RestartLease}
-	}
-
-	// The member may be about to report a more useful reason.
-	if left := v.reasonGraceLeft(turn); left > 0 {
-		return Step{Wait: left}
-	}
-
-	state := describeState(turn.State)
-	if turn.Budget == 0 { // set by EndTurns
-		text := fmt.Sprintf("%s was %s when it was excluded", turn.Member, state)
-		return v.handleFailedTurn(turn, reasons.MemberTimeout, text)
-	}
-
-	text := fmt.Sprintf("%s was %s when its timeout of %v expired", turn.Member, state, v.Plan.Rules.MemberTimeout)
-	return v.handleFailedTurn(turn, reasons.MemberTimeout, text+waitSuffix(v.waitOf(turn.Member)))
-}
-
 // coordinateGranted revokes a turn that its member has not claimed, if the run is cancelled or the member unreachable.
 func (v *View) coordinateGranted(turn tracking.Turn) Step {
 	if v.Run.Wish == tracking.Cancel {
@@ -166,40 +141,6 @@ func (v *View) reasonGraceLeft(t tracking.Turn) time.Duration {
 	return max(0, reasonGrace-elapsed)
 }
 
-// unreachableWait returns the wait reason for a member that has become unreachable in its turn. It returns nil if the
-// member is reachable or only briefly down, as in a restart.
-func (v *View) unreachableWait(turn tracking.Turn) *tracking.Waiting {
-	if turn.State == tracking.Granted {
-		return nil // such a turn is revoked instead
-	}
-	if v.hasRejoinReport(turn) {
-		return nil // the health gate records this wait
-	}
-	if v.recentlyRequested(turn) || v.stopping(turn) || !v.unreachableInTurn(turn) {
-		return nil
-	}
-
-	return &tracking.Waiting{
-		Reason:  reasons.NotBackYet,
-		Member:  turn.Member,
-		Message: fmt.Sprintf("%s is %s, and does not answer", turn.Member, describeState(turn.State)),
-		Do:      "look at the log of " + turn.Member,
-	}
-}
-
-// unreachableInTurn reports whether the member of turn is unhealthy, and the turn has not advanced for
-// unreachableAfter.
-func (v *View) unreachableInTurn(turn tracking.Turn) bool {
-	if v.Healthy(turn.Member) || v.Local.InStateFor[turn.Member] <= unreachableAfter {
-		return false
-	}
-
-	// A member that has stopped applying the log is exempt until it restarts: it may fail health probes and still take
-	// its turn.
-	exempt := v.stalled(turn.Member) && !isRestarting(turn)
-	return !exempt
-}
-
 // hasOpenRequest reports whether t holds a request for permission to restart that the coordinator has not answered.
 func hasOpenRequest(t tracking.Turn) bool {
 	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer
@@ -216,24 +157,6 @@ func (v *View) recentlyRequested(t tracking.Turn) bool {
 func (v *View) mayStillRestart(t tracking.Turn) bool {
 	return t.State == tracking.Restarting && v.Local.InStateFor[t.Member] < v.Plan.Rules.RestartLease
 }
-
-// nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none.
-func (v *View) nextTurnDeadline() time.Duration {
-	var next time.Duration
-	for _, turn := range v.Run.Turns {
-		// The turn times out, or its remaining time is due to be saved.
-		budgetLeft := min(turn.Budget, budgetRewrite) - v.Local.Spent[turn.Member]
-		next = Soonest(next, max(budgetLeft, overdueWait))
-
-		if turn.State == tracking.Rejoining {
-			next = Soonest(next, v.minHealthyDeadline(turn.Member))
-		}
-	}
-	return next
-}
-
-// overdueWait is the time until a deadline that has passed, since 0 means that there is no deadline.
-const overdueWait = time.Millisecond
 
 // minHealthyDeadline returns the time until the new binary of member id will have been healthy for MinHealthy, or 0 if
 // that is no deadline any more.

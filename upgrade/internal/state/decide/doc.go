@@ -42,7 +42,7 @@
 //  10. Timeouts use one process's monotonic clock, and exclude time in which the record was unreadable.
 //
 // A fleet has a minimum of serving members instead of a quorum, and skips members instead of waiting for them: see
-// fleet_turns.go. model_test.go lists the exact properties that the exhaustive search verifies.
+// fleet_turns.go and fleet_skip.go. model_test.go lists the exact properties that the exhaustive search verifies.
 //
 // # Reading order
 //
@@ -54,23 +54,31 @@
 //	coordinate*.go              the steps of the coordinator: for the run, for a turn, for staging
 //	who_goes_next.go            which member goes next; the leader goes last
 //	gates.go, how_many_down.go  when a member may restart
+//	health_gate.go              when a restarted member is accepted
 //	leader_*.go                 the leader's turn
 //
 // Each remaining file adds one topic, and documents its own rules:
 //
 //	may_run_start.go, run_finish.go    starting and finishing a run
-//	participants.go                    members that join, leave or are excluded
+//	wait_for_checks.go                 waiting for the members' checks
+//	participants.go                    members that join or leave
+//	exclude_members.go                 members that an operator excludes
 //	timers.go, polling.go              timeouts, how often members read the record
+//	turn_timeout.go                    turns that run out of time, or whose member is unreachable
+//	zones.go                           one zone at a time
 //	waves.go, tolerated_failures.go    concurrent turns, tolerated failures
 //	confirm_progress.go                members that must confirm that they apply the log
-//	verdicts_and_second_turns.go, alarm.go, undone_after_acceptance.go
+//	canary_verdicts.go, second_turn.go, alarm.go, undone_after_acceptance.go
 //	                                   canary analysis, failures after acceptance
+//	alarm_pauses_run.go, alarm_ends.go, alarm_of_earlier_release.go
+//	                                   what an alarm holds up, when it ends, and how it outlives its run
 //	alarm_list.go                      the one list of alarms, which every output reads
 //	alarm_accepted.go, last_good.go    findings that an operator has accepted; the release before an alarm
 //	trial_detached.go                  trials that outlive their run
 //	snapshot_trial.go                  the test of a release's snapshot code
 //	rollback_*.go, version_history.go  rollback targets, queued and observed rollbacks
-//	commit*.go                         deleting the previous binaries; waiting for the Committed hook
+//	commit.go                          deleting the previous binaries
+//	wait_for_committed_hook.go         waiting for the Committed hook
 //	fleet*.go, restart*.go, drain*.go  fleets, rolling restarts, drains
 //	features.go, legacy.go             compatibility with older library versions
 //	status*.go, plan_order_and_impact.go, waves_forecast.go

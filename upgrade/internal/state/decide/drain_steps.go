@@ -2,7 +2,6 @@ package decide
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -156,41 +155,4 @@ func (v *View) endDrain(reason, result, remedy string) Step {
 		drain.Result = result
 		drain.Do = remedy
 	})
-}
-
-// Reservation returns the drain that a new rollback must carry along, or nil if no absence is reserved.
-func (v *View) Reservation() *tracking.Restart {
-	if v.Holder() == "" {
-		return nil
-	}
-
-	drain := *v.Run.Restart
-	drain.RollbackWaits = false // the rollback is beginning
-	return &drain
-}
-
-// rollsBackBesideHolder reports whether a run is in progress beside a reservation. That run is a rollback, and counts
-// the holder as down.
-func (v *View) rollsBackBesideHolder() bool {
-	return v.Holder() != "" && v.Run.Status == tracking.Working
-}
-
-// blameHolder adds the holder of a reservation to the wait at a gate of a rollback, if too few members are up.
-func (v *View) blameHolder(wait *tracking.Waiting) *tracking.Waiting {
-	tooFew := wait.Reason == reasons.QuorumAtRisk || wait.Reason == reasons.TooManyDown
-	if !tooFew || !v.rollsBackBesideHolder() {
-		return wait
-	}
-
-	holder := v.Holder()
-	if _, listed := v.MemberOf(holder); !listed {
-		return wait
-	}
-
-	if !slices.Contains(wait.Because, holder) {
-		wait.Because = append(wait.Because, holder)
-	}
-	wait.Message += "; " + holder + " is drained"
-	wait.Do += "; or, if " + holder + " is not going to stop, return it to service with cancel"
-	return wait
 }

@@ -310,3 +310,33 @@ func (t *Timers) timeAdmitted(now time.Time, v *View) {
 		}
 	}
 }
+
+// stagedInFleet reports whether enough fleet members have the archive. The rest keep fetching it.
+func (v *View) stagedInFleet() bool {
+	answering, holding := v.countHolders()
+	if holding == 0 {
+		return false
+	}
+	if holding == answering {
+		return true
+	}
+
+	// Half of them are enough if no other has obtained it for a while.
+	return 2*holding >= answering && v.Local.WaitedFor[""] >= SkipTimeout
+}
+
+// countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.
+// A fleet uses the counts to decide when the release has been distributed widely enough.
+func (v *View) countHolders() (answering, holding int) {
+	for _, id := range v.healthyIDs() {
+		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {
+			continue
+		}
+
+		answering++
+		if v.Holds(v.Reports[id]) {
+			holding++
+		}
+	}
+	return answering, holding
+}

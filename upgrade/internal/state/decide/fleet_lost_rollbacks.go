@@ -268,3 +268,26 @@ func (v View) RemoveRestored(why string) tracking.Run {
 	v.Run.CancelledBy = cmp.Or(v.Run.CancelledBy, ByMemory)
 	return v.Tombstone(ByMemory).Run
 }
+
+// Halt records in r that the local member has detected lost database commits, which stops all restarts until an
+// operator resumes.
+func (v *View) Halt(r *tracking.Run) {
+	witness := cmp.Or(v.Self, "a member")
+	r.Fleet.Halted = "the record has lost commits, as " + witness + " has detected"
+	r.Fleet.HaltedAt = v.Now
+	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; no member restarts until an operator resumes")
+}
+
+// halted returns the wait reason of a fleet whose database has lost commits, or nil if the fleet is not halted.
+func (v *View) halted() *tracking.Waiting {
+	if v.Run.Fleet.Halted == "" {
+		return nil
+	}
+	return &tracking.Waiting{
+		Reason:  reasons.CommitsLost,
+		Since:   v.Run.Fleet.HaltedAt,
+		Message: v.Run.Fleet.Halted + "; no member is upgraded or catches up",
+		Do: "check that the status shows the run and versions that you expect, and repeat any lost commands; " +
+			"then resume",
+	}
+}

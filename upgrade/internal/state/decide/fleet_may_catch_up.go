@@ -11,16 +11,10 @@ import (
 // A fleet member that is behind the target version catches up between runs. It first takes a slot in
 // Run.Fleet.CatchingUp, so that all permissions stay in one value. If a run begins meanwhile, the member releases its
 // slot unless it has restarted. The slots form a queue: each holder applies the limits of the run that set the target,
-// and counts the holders before it as down.
+// and counts the holders before it as down. See fleet_catchup_slots.go.
 //
 // An outdated member needs no slot, because it is out of service anyway. It also catches up during an upgrade, and
 // withholds its checks meanwhile, so that it gets no turn.
-
-// MaxCatchingUp is how many serving members of a fleet catch up at a time.
-const MaxCatchingUp = 3
-
-// slotPoll is how often a member that waits to catch up checks the health of the others.
-const slotPoll = 2 * time.Second
 
 // CatchUpKind returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs
 // an older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
@@ -241,111 +235,6 @@ func (v *View) catchUp() Step {
 func (v *View) mayBeginCatchUp() bool {
 	able := v.Local.CanCatchUp && v.Local.Busy.Reason == ""
 	return able && v.MayCatchUp() && v.CatchUpDelayReason() == ""
-}
-
-// beginCatchUp returns the step in which the local member catches up, or first joins slots, the members that have
-// permission for that. A member that is out of service needs no slot.
-func (v *View) beginCatchUp(slots []string) Step {
-	if slices.Contains(slots, v.Self) || v.outOfService() {
-		return Step{Do: ActCatchUp}
-	}
-
-	run := v.Draft()
-	run.Fleet.CatchingUp = append(slots, v.Self)
-	return writeRun(run)
-}
-
-// freeOwnSlot returns the step that frees the local member's slot, and notes if the member has caught up.
-func (v *View) freeOwnSlot() Step {
-	run := v.withoutSlot(v.Self)
-	if v.Local.Version == v.Run.Fleet.Target.Version {
-		run.Add(v.Now, v.Self, "member.caught-up", "runs the target version, "+v.Local.Version)
-	}
-	return writeRun(run)
-}
-
-// expiredSlot returns a member whose slot, its permission to restart into the fleet's target version outside a run, the
-// leader should revoke, or "" if there is none.
-func (v *View) expiredSlot() string {
-	if !v.Leads() {
-		return ""
-	}
-
-	for _, id := range v.slots() {
-		// Older library versions report no ConfirmTimeout, and keep their slots until they are evicted.
-		confirmTimeout := v.Reports[id].Presence.Confirm
-		if confirmTimeout <= 0 {
-			continue
-		}
-
-		// A member that has missed its heartbeats for that long is dead or has rolled back.
-		if v.Local.AbsentFor[id] >= confirmTimeout {
-			return id
-		}
-	}
-	return ""
-}
-
-// slots returns the current fleet members that hold a slot: one of the few permissions to restart outside a run, in
-// order to catch up with the fleet's target version.
-func (v *View) slots() []string {
-	return slices.DeleteFunc(slices.Clone(v.Run.Fleet.CatchingUp), func(id string) bool {
-		_, listed := v.MemberOf(id)
-		return !listed
-	})
-}
-
-// withoutSlot returns a copy of the run in which member no longer holds a slot, one of the few permissions to restart
-// into the fleet's target version outside a run, so that another late member can take it.
-func (v *View) withoutSlot(member string) tracking.Run {
-	run := v.Draft()
-	run.Waiting = v.Run.Waiting
-
-	holders := slices.Clone(run.Fleet.CatchingUp)
-	run.Fleet.CatchingUp = slices.DeleteFunc(holders, func(id string) bool { return id == member })
-	return run
-}
-
-// nextInFleet returns the next step of a fleet member. It attends to the duties that only such a member has, before and
-// after it calls next for its step in the run.
-func (v View) nextInFleet(next func() Step) Step {
-	// Handle lost database commits before acting on the record.
-	if step := v.repairRecord(); step.Do != ActNothing {
-		return step
-	}
-	if _, listed := v.MemberOf(v.Self); !listed {
-		return Step{Wait: slotPoll} // the member rejoins automatically
-	}
-
-	// Announce the local binary's irreversible migration.
-	if v.Local.IrreversibleUnshared {
-		if step := v.ShareIrreversible(); step.Do != ActNothing {
-			return step
-		}
-	}
-
-	// Forbid a local rollback if the previous binary cannot read the shared data. Skip that if the running binary
-	// cannot read them either, because the minimum version may be retracted.
-	if v.tooOld(v.Local.Fallback) && !v.tooOld(v.Local.Version) {
-		return Step{Do: ActForbidRollback}
-	}
-	if v.rollbackBanRetracted() {
-		return Step{Do: ActAllowRollback}
-	}
-
-	if report := v.Reports[v.Self]; report.Boot != v.Boot || report.Presence != v.Local.Presence {
-		return Step{Do: ActReport}
-	}
-
-	runStep := next()
-	if runStep.Do != ActNothing {
-		return runStep
-	}
-
-	// The run needs nothing, so work toward the fleet's target version.
-	step := v.catchUp()
-	step.Wait = Soonest(step.Wait, runStep.Wait)
-	return step
 }
 
 // rollbackBanRetracted reports whether the local journal bars the previous binary, although that can read the shared

@@ -2,12 +2,9 @@ package decide
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/features"
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -217,54 +214,6 @@ func (v *View) previousVersion(id string) string {
 	return v.Reports[id].Previous
 }
 
-// ArchiveOf returns the fleet's stored archive of version according to r, or the zero Archive if there is none.
-func ArchiveOf(r *tracking.Run, version string) tracking.Archive {
-	for _, a := range []tracking.Archive{r.Fleet.Target, r.Fleet.Before, lastGoodArchive(r)} {
-		if a.Version == version && a.Digest != "" {
-			return a
-		}
-	}
-	return tracking.Archive{}
-}
-
-// WithArchive returns r with Archive set to the archive that members may have to fetch. This matters only for a
-// rollback, whose record names no archive.
-func WithArchive(r tracking.Run) tracking.Run {
-	if r.Kind != tracking.KindRollback || r.Status != tracking.Working {
-		return r
-	}
-
-	if stored := ArchiveOf(&r, r.Archive.Version); stored.Digest != "" {
-		r.Archive = stored
-	}
-	return r
-}
-
-// mayFetch reports whether a member can try to roll back to version by downloading the fleet's archive.
-func (v *View) mayFetch(id, version string) bool {
-	if ArchiveOf(&v.Run, version).Digest == "" {
-		return false
-	}
-	return id == v.Self || v.Supports(id, features.FleetRollback)
-}
-
-// awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive.
-func (v *View) awaitsRollbackFetch(id string) bool {
-	target := v.Run.Archive.Version
-	if v.Run.Kind != tracking.KindRollback || !v.mayFetch(id, target) {
-		return false
-	}
-	if slices.Contains(v.versionsOn(id), target) {
-		return false // it needs no download
-	}
-	if lack := v.Reports[id].Lacks; lack != nil && lack.Run == v.Run.ID {
-		return false // its download has failed
-	}
-
-	// In a large fleet, the download takes longer than SkipTimeout.
-	return v.Local.WaitedFor[id] < v.Plan.Rules.MemberTimeout/4
-}
-
 // unattended reports whether the requester name by identifies a fleet's automatic rollback during the bake time. No
 // operator is present to relax the limits of such a rollback.
 func (v *View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
@@ -290,64 +239,6 @@ func (v *View) exemptFromMaxDown() int {
 		}
 	}
 	return exempt
-}
-
-// lostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of turn, which has missed its
-// heartbeats since its restart. ok is false for any other turn.
-func (v *View) lostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
-	rollsBack := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
-	if !v.Fleet || !rollsBack {
-		return 0, false
-	}
-
-	id := turn.Member
-	lost := isRestarting(turn) && !v.Healthy(id) && !v.mayStillRestart(turn)
-	excluded := turn.Budget == 0 // by an operator
-	if !lost || excluded {
-		return 0, false
-	}
-
-	// Only the leader times the absence. Other members estimate it for the status.
-	absentFor := v.Local.AbsentFor[id]
-	if wait := v.waitOf(id); wait != nil && !v.Leads() {
-		absentFor = max(absentFor, v.Now.Sub(wait.Since))
-	}
-
-	// Wait as long as a start may take, but not beyond the turn's timeout. Confirm is the time that the restarted
-	// binary has to become healthy.
-	startLimit := max(turn.Confirm, SkipTimeout)
-	left = min(startLimit-absentFor, v.turnEnds(turn).Sub(v.Now))
-
-	// An evicted member is awaited only until that time to become healthy is up.
-	if _, listed := v.MemberOf(id); !listed {
-		left = min(left, turn.Confirm-v.Local.InStateFor[id])
-	}
-	return max(left, 0), true
-}
-
-// endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. The rollback
-// continues without one such member.
-func (v *View) endLostTurn(turn tracking.Turn) Step {
-	wave := v.wave()
-
-	// wave.Lost is the first member that vanished. Unless it serves again, a second loss counts as a failure, because
-	// the rollback target may be crashing the members.
-	if wave.Lost != "" && wave.Lost != turn.Member {
-		first, listed := v.MemberOf(wave.Lost)
-		if !listed || !v.serves(first) {
-			text := fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, "+
-				"as %s did before; that binary may have crashed them", turn.Member, v.RunVersion(), wave.Lost)
-			return v.handleFailedTurn(turn, reasons.Vanished, text)
-		}
-	}
-
-	step := v.dropTurn(turn.Member, "member.abandoned",
-		"stopped sending heartbeats after its restart; no longer waited for")
-	if v.Run.Kind == tracking.KindRollback {
-		wave.Lost = turn.Member
-		step.Run.Wave = wave
-	}
-	return step
 }
 
 // OlderLibraryWarning returns sentences that warn of the limitations of binaries without features.FleetRollback, or "" if

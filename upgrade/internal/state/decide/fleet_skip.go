@@ -3,7 +3,9 @@ package decide
 import (
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -250,23 +252,104 @@ func (v *View) holdForSkipped(skipped []string) *tracking.Waiting {
 	return v.tooManySkipped(v.rollout(), planned)
 }
 
-// FitterLeader returns a member that should lead in place of the local one; "" if there is none.
-func (v *View) FitterLeader() string {
-	if !v.Leads() || v.Run.Status == tracking.Working {
+// SkipTimeout is how long a fleet waits for a member that sends heartbeats but makes no progress with the archive, its
+// checks, or a turn in which it has changed nothing yet.
+const SkipTimeout = 30 * time.Second
+
+// fleetSkipTimeout returns how long to wait for a fleet member that makes no progress. That is SkipTimeout, or more in
+// a large fleet, where members learn of changes later.
+func (v *View) fleetSkipTimeout() time.Duration {
+	return max(SkipTimeout, time.Duration(len(v.Members))*10*time.Millisecond)
+}
+
+// skipReason returns why the run skips a fleet member for now, or "" if it may get a turn.
+func (v *View) skipReason(member cluster.Member) string {
+	id := string(member.ID)
+	report := v.Reports[id]
+	switch {
+	case id == v.Holder():
+		return "is drained"
+	case !v.isHealthy(member):
+		return "does not answer"
+	case report.Presence.Hung:
+		return "hangs"
+	case slices.Contains(v.Run.Stalled, id):
+		return "made no progress in its turn"
+	case v.rollbackMismatch(id, report) != "", v.lacksTarget(id):
+		return "does not keep " + v.Run.Archive.Version
+	case v.isStranded(id):
+		return "is stranded on " + v.runningVersion(id)
+	}
+
+	// A member that has run its checks needs only to be ready. Any other failed check counts toward MaxFailures.
+	if checked := v.checkResult(id); checked != nil {
+		if v.unready(id) || checked.Check == checkReady {
+			return "is not ready"
+		}
 		return ""
 	}
 
-	// The leader downloads and starts automatic upgrades, which it may be unable to do if it is not ready, or behind.
-	unfit := v.Reports[v.Self].Presence.Unready || v.BehindTarget(v.Self)
-	if !unfit {
-		return ""
+	return v.uncheckedSkipReason(id)
+}
+
+// uncheckedSkipReason returns why the run skips a fleet member that has not run its checks, or "" while it still waits
+// for them.
+func (v *View) uncheckedSkipReason(id string) string {
+	waiting := v.Local.WaitedFor[id] < v.fleetSkipTimeout() || v.awaitsRollbackFetch(id) || v.awaitsDownload(id)
+
+	if v.unready(id) {
+		if waiting && slices.Contains(v.Run.Joined, id) {
+			return "" // it has just joined, and may be warming up
+		}
+		return "is not ready"
 	}
 
-	for _, member := range v.Members {
+	switch {
+	case waiting:
+		return ""
+	case v.FetchesByWave() && !v.Holds(v.Reports[id]):
+		return "could not fetch the release"
+	}
+	return "did not finish its checks in time"
+}
+
+// lacksTarget reports whether a member's checks found that it neither has the rollback target nor can fetch it.
+func (v *View) lacksTarget(id string) bool {
+	checked := v.checkResult(id)
+	return checked != nil && LacksTarget(checked.Reason)
+}
+
+// handleAllSkipped returns the coordinator's step when a run has skipped every member of a fleet. It waits for one to
+// recover, unless none can get the rollback target.
+func (v *View) handleAllSkipped() Step {
+	mayGetTarget := func(id string) bool { return !v.lacksTarget(id) }
+	if !slices.ContainsFunc(v.healthyIDs(), mayGetTarget) {
+		return v.failNotReady(v.Self, reasons.NoPrevious, v.checkResult(v.Self).Text, 0)
+	}
+
+	return v.waitForAdmission(&tracking.Waiting{
+		Gate:    GateAdmission,
+		Reason:  reasons.ServerNotReady,
+		Member:  v.Self,
+		Message: "no member can be upgraded: " + v.describeSkipped(),
+		Do:      "fix the cause; the upgrade then continues automatically",
+	})
+}
+
+// describeSkipped lists the members that the run has skipped, with the reasons.
+func (v *View) describeSkipped() string {
+	var clauses []string
+	for _, member := range v.Participants() {
 		id := string(member.ID)
-		if v.serves(member) && !v.BehindTarget(id) {
-			return id
+		if !v.reachedTarget(id) && v.failure(id) == nil {
+			clauses = append(clauses, id+" "+v.skipReason(member))
 		}
 	}
-	return ""
+
+	for _, id := range v.Run.Left {
+		if _, returned := v.MemberOf(id); !returned {
+			clauses = append(clauses, id+" has left")
+		}
+	}
+	return list(clauses, ", ")
 }

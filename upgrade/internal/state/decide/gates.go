@@ -83,42 +83,6 @@ func (v *View) unhealthyExcept(member string) []string {
 	return ids
 }
 
-// quorumWithout returns a wait reason if restarting member would cost the cluster its quorum or minimum availability,
-// and otherwise nil.
-func (v *View) quorumWithout(gate, member string) *tracking.Waiting {
-	if v.Fleet {
-		return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
-	}
-	if v.Standalone() {
-		return nil // its outage was announced
-	}
-
-	err := cluster.SafeToStop(v.Members, cluster.MemberID(member))
-	if err == nil {
-		return nil
-	}
-
-	// An outage that the operator has allowed passes too, but only while no other member is down.
-	unhealthy := v.unhealthyExcept(member)
-	if v.Plan.Rules.AllowOutage && len(unhealthy) == 0 {
-		return nil
-	}
-
-	remedy := "bring the other members back; the upgrade then continues automatically"
-	if len(unhealthy) == 0 && len(v.Plan.Forgotten) > 0 { // only excluded members are missing
-		retry := "retry" + forgetFlags(v.Plan.Forgotten) + " --allow-outage"
-		remedy += "; or, if your clients can wait while " + member + " restarts, " + retry
-	}
-	return &tracking.Waiting{
-		Gate:    gate,
-		Reason:  reasons.QuorumAtRisk,
-		Member:  member,
-		Because: unhealthy[:min(len(unhealthy), namedAll)],
-		Message: err.Error(),
-		Do:      remedy,
-	}
-}
-
 // preRestartGate answers the restart request in turn from the current state of the cluster. It permits the restart, or
 // records why the member must wait.
 func (v *View) preRestartGate(turn tracking.Turn) Step {
@@ -180,111 +144,6 @@ func (v *View) mayRestartAsLeader(turn tracking.Turn) bool {
 // reportOverdue is how long after MinHealthy a member may take to report that it is still healthy.
 const reportOverdue = 10 * time.Second
 
-// healthGate accepts the restarted member of turn once its new process has been continuously healthy for MinHealthy.
-// Until then, it records what the turn waits for. It fails the turn if the member runs the wrong binary.
-func (v *View) healthGate(turn tracking.Turn) Step {
-	if !v.hasRejoinReport(turn) {
-		return Step{Wait: v.nextTurnDeadline()}
-	}
-
-	id := turn.Member
-	if !v.Healthy(id) {
-		return v.recordWait(&tracking.Waiting{
-			Gate:    GateHealth,
-			Reason:  reasons.NotBackYet,
-			Member:  id,
-			Message: id + " restarted, and then stopped answering",
-			Do:      "look at the log of " + id,
-		})
-	}
-
-	rejoin := v.Reports[id].Rejoin
-	if rejoin.Boot == turn.OldBoot || rejoin.Program != turn.Digest {
-		text := id + " restarted, but is not running the binary that this run installs"
-		return v.handleFailedTurn(turn, reasons.WrongDigest, text)
-	}
-	if rejoin.Trouble != "" {
-		return v.recordWait(&tracking.Waiting{
-			Gate:    GateHealth,
-			Reason:  rejoin.Reason,
-			Member:  id,
-			Message: id + " " + rejoin.Trouble,
-			Do:      "look at the log of " + id,
-		})
-	}
-
-	if wait := v.healthyTrialWait(turn, rejoin); wait != nil {
-		return v.recordWait(wait)
-	}
-
-	step := v.TurnStep(id, tracking.Accepted, v.acceptanceText(id), nil)
-	v.noteHealthy(&step.Run.Fleet)
-	v.endInWave(&step.Run)
-	return step
-}
-
-// healthyTrialWait returns why the trial in turn continues although its binary is healthy, or nil if it has passed.
-func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting {
-	id := turn.Member
-	minHealthy := v.Plan.Rules.MinHealthy
-	healthyFor := v.Local.HealthyFor[id]
-	healthyLongEnough := healthyFor >= minHealthy
-
-	// Canary analysis may prolong the trial. It is given as the wait reason if the member is a canary, if the analysis
-	// says what it awaits, or if MinHealthy has passed.
-	analyzing := !rejoin.AnalyzedUntil.IsZero()
-	worthReporting := turn.Canary || rejoin.Awaits != "" || healthyLongEnough
-	if analyzing && worthReporting {
-		return analysisWait(turn, rejoin)
-	}
-
-	// The member reports Soaking until it has been healthy for MinHealthy by its own clock. It may be stuck if it still
-	// does so long after the coordinator's clock has reached that time.
-	if rejoin.Soaking && !v.Fleet && healthyFor >= minHealthy+reportOverdue {
-		return unconfirmedWait(id, "has not reported the end of its trial, and may be stuck")
-	}
-
-	// The trial continues until both the member and the coordinator have seen the binary healthy for long enough.
-	if rejoin.Soaking || !healthyLongEnough {
-		return &tracking.Waiting{
-			Gate:    GateHealth,
-			Reason:  reasons.Soaking,
-			Member:  id,
-			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", id, formatDuration(minHealthy)),
-			Until:   v.Now.Add(minHealthy - healthyFor),
-			Owner:   "when it is accepted, if it stays healthy",
-			Do:      "nothing",
-		}
-	}
-
-	// The member was just asked to confirm its progress, and did not.
-	if why := v.Local.Unconfirmed[id]; why != "" {
-		return unconfirmedWait(id, why)
-	}
-	return nil
-}
-
-// acceptanceText returns the transcript line for a member that has passed its trial, with any canary verdict.
-func (v *View) acceptanceText(id string) string {
-	const prefix = "accepted, was healthy for "
-
-	result := v.analysisOf(id)
-	if result == nil {
-		return prefix + formatDuration(v.Plan.Rules.MinHealthy)
-	}
-
-	// The analysis may have prolonged the trial.
-	healthyFor := max(v.Plan.Rules.MinHealthy, v.Local.HealthyFor[id].Truncate(time.Second))
-	text := prefix + formatDuration(healthyFor)
-	switch result.Verdict {
-	case tracking.VerdictPending:
-		return text
-	case tracking.VerdictDegraded:
-		return text + " by its health checks, but " + result.Version + " " + result.Text
-	}
-	return text + "; " + result.Version + " " + result.Text
-}
-
 // Healthy reports whether the membership lists id as healthy. The local member counts as healthy if it is listed,
 // unless it was marked as down for its drain.
 func (v View) Healthy(id string) bool {
@@ -296,15 +155,4 @@ func (v View) Healthy(id string) bool {
 func (v *View) isHealthy(m cluster.Member) bool {
 	isSelfInService := string(m.ID) == v.Self && v.Self != v.Holder()
 	return m.Healthy || isSelfInService
-}
-
-// hasRejoinReport reports whether the new process of the member of turn has reported its health for this attempt.
-func (v *View) hasRejoinReport(turn tracking.Turn) bool {
-	rejoin := v.Reports[turn.Member].Rejoin
-	if rejoin == nil {
-		return false
-	}
-
-	// Rule out a report left from an earlier run, attempt or process.
-	return rejoin.Run == v.Run.ID && rejoin.Attempt == turn.Attempt && rejoin.Boot == turn.NewBoot
 }

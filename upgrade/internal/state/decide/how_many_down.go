@@ -278,47 +278,38 @@ func (v *View) WithinMaxDown(settings tracking.Rollout, by string) error {
 	}
 }
 
-// otherZone enforces Rollout.ByZone. It returns a wait reason if a member of another zone has a competing turn or may
-// restart without one, and otherwise nil.
-func (v *View) otherZone(gate, member string) *tracking.Waiting {
-	if !v.rollout().ByZone {
+// quorumWithout returns a wait reason if restarting member would cost the cluster its quorum or minimum availability,
+// and otherwise nil.
+func (v *View) quorumWithout(gate, member string) *tracking.Waiting {
+	if v.Fleet {
+		return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
+	}
+	if v.Standalone() {
+		return nil // its outage was announced
+	}
+
+	err := cluster.SafeToStop(v.Members, cluster.MemberID(member))
+	if err == nil {
 		return nil
 	}
 
-	mayRestart := slices.Clone(v.outage().mayRestart)
-	for _, turn := range v.competingTurns(gate, member) {
-		mayRestart = append(mayRestart, turn.Member)
+	// An outage that the operator has allowed passes too, but only while no other member is down.
+	unhealthy := v.unhealthyExcept(member)
+	if v.Plan.Rules.AllowOutage && len(unhealthy) == 0 {
+		return nil
 	}
 
-	ownZone := v.zoneOf(member)
-	for _, id := range mayRestart {
-		if id == member || v.zoneOf(id) == ownZone {
-			continue
-		}
-		return &tracking.Waiting{
-			Gate:    gate,
-			Reason:  reasons.OtherZone,
-			Member:  member,
-			Because: []string{id},
-			Message: fmt.Sprintf("%s waits while %s, which is in another zone, is being upgraded", member, id),
-			Do:      "nothing",
-		}
+	remedy := "bring the other members back; the upgrade then continues automatically"
+	if len(unhealthy) == 0 && len(v.Plan.Forgotten) > 0 { // only excluded members are missing
+		retry := "retry" + forgetFlags(v.Plan.Forgotten) + " --allow-outage"
+		remedy += "; or, if your clients can wait while " + member + " restarts, " + retry
 	}
-	return nil
-}
-
-// zoneOf returns the zone of a member, or "" if it has none.
-func (v *View) zoneOf(id string) string {
-	if id == v.Self && v.Local.Zone != "" { // the local report may not be written yet
-		return v.Local.Zone
+	return &tracking.Waiting{
+		Gate:    gate,
+		Reason:  reasons.QuorumAtRisk,
+		Member:  member,
+		Because: unhealthy[:min(len(unhealthy), namedAll)],
+		Message: err.Error(),
+		Do:      remedy,
 	}
-	if zone := v.Reports[id].Zone; zone != "" {
-		return zone
-	}
-
-	// If no report has it, as after an eviction, use the zone that is recorded in the member's turn.
-	if turn := v.Run.Turn(id); turn != nil {
-		return turn.Zone
-	}
-	return ""
 }

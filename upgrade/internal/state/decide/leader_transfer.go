@@ -168,3 +168,24 @@ func HasTurn(r *tracking.Run, member string) bool {
 	inRestart := r.Restart.InProgress() && r.Restart.Turn != nil && r.Restart.Turn.Member == member
 	return inRestart || r.Turn(member) != nil
 }
+
+// FitterLeader returns a member that should lead in place of the local one; "" if there is none.
+func (v *View) FitterLeader() string {
+	if !v.Leads() || v.Run.Status == tracking.Working {
+		return ""
+	}
+
+	// The leader downloads and starts automatic upgrades, which it may be unable to do if it is not ready, or behind.
+	unfit := v.Reports[v.Self].Presence.Unready || v.BehindTarget(v.Self)
+	if !unfit {
+		return ""
+	}
+
+	for _, member := range v.Members {
+		id := string(member.ID)
+		if v.serves(member) && !v.BehindTarget(id) {
+			return id
+		}
+	}
+	return ""
+}

@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 
@@ -11,12 +9,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // The last voter with the old binary stays on it until a leader with the new one has passed a trial. That leader judges
-// itself (package successor). This file has the run's steps during that trial, and after its failure.
+// itself (package successor). This file has the run's steps during that trial, and leader_trial_failed.go those after
+// its failure.
 
 // HasLeaderTrial reports whether r, in any status, is an upgrade that judges its new binary as the leader.
 func HasLeaderTrial(r *tracking.Run) bool {
@@ -291,165 +289,6 @@ func (v *View) upgradeAtOnce(member, why string) Step {
 	warning := v.RunVersion() + " has no further trial, because " + why + "; automatic rollback is off"
 	run.Add(v.Now, member, LineWarning, warning)
 	return endWait(run, member)
-}
-
-// RollbackBar returns why no member may roll back the upgrade r automatically, or "".
-func RollbackBar(r *tracking.Run) string {
-	if r.NoRollbackOf != r.Chain() {
-		return ""
-	}
-	return r.NoRollback
-}
-
-// rollbackBlocker names a member whose new binary may not be rolled back, and the reason; "" if there is none.
-func (v *View) rollbackBlocker() string {
-	if why := RollbackBar(&v.Run); why != "" {
-		return "any member: " + why
-	}
-
-	for _, member := range v.Participants() {
-		id := string(member.ID)
-		if why := v.standing(id).NoRollback; why != "" {
-			return id + ": " + why
-		}
-	}
-	return ""
-}
-
-// leaderFailure returns the failure of the new binary as the leader; nil if it has not failed.
-func (v *View) leaderFailure() *tracking.Failure {
-	if v.Fleet {
-		return nil
-	}
-
-	hint := ""
-	if v.HadUnknownExits(v.Run.ID) {
-		hint = observation.IntendedExitHint("an exit had an unknown cause")
-	}
-
-	// The new binary has failed if any member reports a failure. Meanwhile, add up the crashes.
-	var crashedOn []string
-	crashes := 0
-	for _, member := range v.Participants() {
-		id := string(member.ID)
-		standing := v.standing(id)
-		if standing.Run != v.Run.ID {
-			continue
-		}
-
-		switch {
-		case v.snapshotOf(id) == SnapshotCrashed:
-			text := fmt.Sprintf("failed the snapshot trial: %s %s%s", v.RunVersion(), standing.LeaderFailure, hint)
-			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed, Text: text}
-		case standing.LeaderFailure != "":
-			text := fmt.Sprintf("did not work as the leader: %s %s", v.RunVersion(), standing.LeaderFailure)
-			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed, Text: text}
-		case standing.LeaderCrashes > 0:
-			crashedOn = append(crashedOn, id)
-			crashes += standing.LeaderCrashes
-		}
-	}
-
-	// The new binary has also failed if upgraded leaders have crashed too often in total during this run.
-	if crashes < limits.MaxLeaderCrashesInRun {
-		return nil
-	}
-	text := fmt.Sprintf("did not work as the leader: %s crashed %d times, on %s%s",
-		v.RunVersion(), crashes, list(crashedOn, " and "), hint)
-	return &tracking.Failure{Member: crashedOn[0], Reason: reasons.LeaderFailed, Text: text}
-}
-
-// HadUnknownExits reports whether exits of unknown cause have counted against the new binary as the leader, or in a
-// snapshot, during the run with that ID. They may have been intended, so no member bars the release for them.
-func (v *View) HadUnknownExits(run string) bool {
-	for _, report := range v.Reports {
-		if report.UnknownExits == run {
-			return true
-		}
-	}
-	return v.Local.UnknownExits == run
-}
-
-// leaderHasFailed reports whether the run has recorded that the new binary failed as the leader.
-func (v *View) leaderHasFailed() bool { return v.failedLeader() != "" }
-
-// failedLeader returns the member on which the new binary failed as the leader, or "" if the run has recorded none.
-func (v *View) failedLeader() string {
-	for _, turn := range v.Run.Turns {
-		if turn.Reason == reasons.LeaderFailed {
-			return turn.Member
-		}
-	}
-	return ""
-}
-
-// undoFailedLeader queues a rollback of all members in run, and stores the evidence, if run is about to fail because
-// the new binary failed as the leader. It returns a clause for the final message, or "" if that is not the cause.
-func (v *View) undoFailedLeader(run *tracking.Run) string {
-	leader := v.failedLeader()
-	if leader == "" || run.Wish == tracking.Cancel {
-		return ""
-	}
-
-	if result := v.analysisOf(leader); result != nil && result.Verdict == tracking.VerdictFailed {
-		run.Analysis = run.Analyzed()
-		run.Analysis.Evidence = withoutSeries(result)
-	}
-
-	blocker := v.rollbackBlocker()
-	target := v.versionBeforeRun()
-	if blocker != "" || target == "" {
-		why := cmp.Or(RollbackBar(run), blocker, "no earlier version ran on all members")
-		return "; it is not rolled back: " + why
-	}
-
-	// The rollback has the rules of the upgrade, but neither pauses nor has a bake time.
-	rules := run.Rules
-	rules.PauseAfter = 0
-	rules.BakeTime = 0
-
-	cause := "failed as the leader"
-	if v.snapshotOf(leader) == SnapshotCrashed {
-		cause = "crashed in a snapshot"
-	}
-
-	run.Back = tracking.Back{
-		Of:        run.ID,
-		Run:       LeaderRollback(run.ID),
-		To:        target,
-		Plan:      run.Plan,
-		Rules:     rules,
-		Forgotten: run.Forgotten,
-		Overrides: run.Overrides,
-		By:        fmt.Sprintf("%s (%s %s on %s)", ByAnalysis, v.RunVersion(), cause, leader),
-	}
-	return "; all members roll back to " + target
-}
-
-// LeaderRollback returns the ID of the rollback that follows if a leader fails in the run with that ID. The ID is a
-// hash rather than random, so that every member can compute it and recognize that rollback.
-func LeaderRollback(run string) string {
-	sum := sha256.Sum256([]byte(run))
-	return RunID([8]byte(sum[:]))
-}
-
-// RunID converts random bytes to a run ID that is easy to read aloud: eight digits and letters, without look-alikes.
-func RunID(random [8]byte) string {
-	const letters = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
-	for i, b := range random {
-		random[i] = letters[int(b)%len(letters)]
-	}
-	return string(random[:])
-}
-
-// FailedAsLeader reports whether r shows that version has failed as the leader, or has an alarm in that role.
-func FailedAsLeader(r *tracking.Run, version string) bool {
-	if r.Reason == reasons.LeaderFailed && r.Archive.Version == version {
-		return true
-	}
-	return slices.ContainsFunc(storedAlarms(r), func(a tracking.RunAnalysis) bool {
-		return a.Evidence != nil && a.Evidence.Leader && a.Evidence.Version == version
-	})
 }
 
 // MovesLeadership reports whether a run or a rolling restart is restarting members, and so decides who leads.

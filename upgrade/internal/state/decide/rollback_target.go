@@ -2,11 +2,8 @@ package decide
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -20,7 +17,7 @@ import (
 //     an operator names it.
 //   - A member that cannot roll back may be excluded, and still counts toward the quorum while it is reachable. If only
 //     one voter rolls back, it must transfer leadership to an excluded member. Older library versions cannot do that,
-//     so the rollback is then refused.
+//     so the rollback is then refused. See rollback_blocked_by_member.go.
 //   - A finished rollback is not repeated, since a second request may only mean that the reply was lost. If it undid a
 //     release that stopped halfway, the version before is still kept, and an operator can name it.
 
@@ -331,155 +328,4 @@ func (v *View) VersionUndoneBy(to string) string {
 		}
 	}
 	return to
-}
-
-// KnownObstacle returns a refusal if a member's report shows that it cannot roll back to version to, and otherwise nil.
-// If includeChecks is set, a check that the member failed in the recorded rollback counts too.
-func (v *View) KnownObstacle(id, to string, includeChecks bool) *api.Refusal {
-	running := v.runningVersion(id)
-	if v.irreversible(id) && running != to {
-		return &api.Refusal{
-			Kind:    api.NotReady,
-			Reason:  reasons.DataNotReadable,
-			Member:  id,
-			Message: fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data", id, to, running),
-			Remedy:  "install a fixed release",
-		}
-	}
-
-	if running != "" && !slices.Contains(v.versionsOn(id), to) && !v.mayFetch(id, to) {
-		return &api.Refusal{
-			Kind:    api.NotReady,
-			Reason:  reasons.NoPrevious,
-			Member:  id,
-			Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, running, to),
-			Remedy:  MissingTargetRemedy(id, to),
-		}
-	}
-
-	check := v.checkResult(id)
-	checkFailed := check != nil && check.Text != ""
-	if includeChecks && checkFailed && v.Run.Kind == tracking.KindRollback {
-		return &api.Refusal{
-			Kind:    api.NotReady,
-			Reason:  check.Reason,
-			Member:  id,
-			Message: check.Text,
-			Remedy:  MissingTargetRemedy(id, to),
-		}
-	}
-	return nil
-}
-
-// MissingTargetRemedy returns the advice for a member that lacks the rollback target to.
-func MissingTargetRemedy(id, to string) string {
-	return fmt.Sprintf("install %s on %s manually and start it, then try again; "+
-		"or install a newer release, which brings all members to one version", to, id)
-}
-
-// CheckRollbackExclusions returns a refusal if a rollback cannot start. refusals has one entry for each member that is
-// unable to roll back. A reachable member may be excluded only if it is unable to, and still counts toward the quorum.
-func (v *View) CheckRollbackExclusions(refusals []*api.Refusal, excludedByOperator []string) error {
-	// A fleet also excludes, automatically, the members that lack the target.
-	excluded := excludedByOperator
-	var unable []string
-	for _, refusal := range refusals {
-		unable = append(unable, refusal.Member)
-		if v.Fleet && LacksTarget(refusal.Reason) {
-			excluded = Union(excluded, []string{refusal.Member})
-		}
-	}
-	anyRollsBack := len(v.Without(slices.Concat(unable, excluded)).Members) > 0
-
-	// A member that cannot roll back blocks the rollback, unless it is excluded.
-	var blocking []*api.Refusal
-	for _, refusal := range refusals {
-		if !slices.Contains(excluded, refusal.Member) {
-			blocking = append(blocking, refusal)
-		}
-	}
-	if len(blocking) > 0 {
-		return refuseBlockedRollback(blocking, excluded, anyRollsBack)
-	}
-	if len(refusals) > 0 && !anyRollsBack {
-		return refusals[0] // no member is left to roll back
-	}
-
-	// Excluding a member that could roll back follows the same rules as in an upgrade.
-	return v.CheckExcludable(v.unjustifiedExclusions(excluded, unable))
-}
-
-// unjustifiedExclusions returns the members of excluded that could take part in the rollback. unable lists the members
-// that are known to be unable to.
-func (v *View) unjustifiedExclusions(excluded, unable []string) []string {
-	// In a fleet, it is enough that the member does not keep the target, because whether it accepts the target's
-	// archive shows only after the download.
-	justified := unable
-	if v.Fleet && len(excluded) > 0 {
-		to := v.RollbackPlan().To
-		lacking := memberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })
-		justified = slices.Concat(unable, lacking)
-	}
-	return slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
-}
-
-// refuseBlockedRollback returns one refusal for blocking, the refusals of the members that cannot roll back and are not
-// in excluded. anyRollsBack means that some other member can roll back.
-func refuseBlockedRollback(blocking []*api.Refusal, excluded []string, anyRollsBack bool) *api.Refusal {
-	first := blocking[0]
-	if !LacksTarget(first.Reason) {
-		return first
-	}
-
-	// The first member lacks the target. Name all such members, and offer to exclude them if any member is left.
-	var lacking, messages []string
-	for _, refusal := range blocking {
-		if LacksTarget(refusal.Reason) {
-			lacking = append(lacking, refusal.Member)
-			messages = append(messages, refusal.Message)
-		}
-	}
-
-	combined := *first
-	combined.Message = strings.Join(messages, "; ")
-	if anyRollsBack {
-		combined.Remedy = fmt.Sprintf("%s; or roll back without %s: rollback%s",
-			first.Remedy, strings.Join(lacking, " and "), forgetFlags(slices.Concat(excluded, lacking)))
-	}
-	return &combined
-}
-
-// LacksTarget reports whether the reason code means that a member has no binary to roll back to.
-func LacksTarget(reason string) bool {
-	return reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged
-}
-
-// OnlyVoter returns the single voter that remains if the members in without are excluded from a cluster with several
-// voters, and otherwise "". That voter can transfer leadership only to an excluded member.
-func (v *View) OnlyVoter(without []string) string {
-	rest := v.Without(without)
-	voters, _ := rest.Voters()
-	if voters != 1 || v.HasNoSecondVoter() {
-		return ""
-	}
-
-	for _, m := range rest.Members {
-		if m.Voter {
-			return string(m.ID)
-		}
-	}
-	return ""
-}
-
-// Staying returns a phrase such as "m1 stays on 1.0" for each reachable member that r excludes and leaves on another
-// version.
-func (v *View) Staying(r *tracking.Run) []string {
-	var all []string
-	for _, id := range r.Forgotten {
-		running := v.runningVersion(id)
-		if v.Healthy(id) && running != "" && running != r.Archive.Version {
-			all = append(all, id+" stays on "+running)
-		}
-	}
-	return all
 }

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -120,4 +121,28 @@ func (v *View) CostOfStop() string {
 		cost += "; down, stopping or drained: " + nameMembers(down)
 	}
 	return cost
+}
+
+// serves reports whether a fleet member can be relied on to serve clients: it sends heartbeats, is ready, can read the
+// shared data, and is neither drained, on trial nor catching up. It needs the reports.
+func (v *View) serves(member cluster.Member) bool {
+	id := string(member.ID)
+	if id == v.Holder() || !v.isHealthy(member) {
+		return false
+	}
+
+	// The heartbeats of a member that vanished in its turn may return before the report of its new process.
+	lostInThisRun := id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working
+	if lostInThisRun && v.runningVersion(id) != v.Run.Archive.Version {
+		return false
+	}
+
+	report := v.Reports[id]
+	if report.Boot == "" || report.Presence.Unready {
+		return false
+	}
+	if v.tooOld(v.runningVersion(id)) {
+		return false
+	}
+	return !v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
 }

@@ -318,59 +318,6 @@ func roleOf(m cluster.Member, clusterSize int) string {
 	return "non-voter"
 }
 
-// Actions returns the commands that an operator can use in the state of r. keepsPrevious is true if a commit would
-// delete a previous binary, and rollbackChanges if a new rollback would change a member's binary.
-func Actions(r *tracking.Run, keepsPrevious, rollbackChanges bool) []string {
-	actions := []string{}
-	cancelling := r.Wish == tracking.Cancel && r.Status != tracking.None
-	if cancelling || r.GoesBack() {
-		return actions
-	}
-
-	paused := r.Wish == tracking.Pause
-	if r.Fleet.Halted != "" && !paused { // a paused run gets its resume below
-		actions = append(actions, "resume")
-	}
-
-	// The command that moves the run on comes first.
-	var mayRollBack, mayCommit bool
-	switch r.Status {
-	case tracking.None:
-		actions = append(actions, "stage")
-		mayRollBack = rollbackChanges
-		mayCommit = keepsPrevious
-	case tracking.Staged:
-		actions = append(actions, "start")
-		mayRollBack = rollbackChanges
-	case tracking.Working:
-		if paused {
-			actions = append(actions, "resume")
-		} else {
-			actions = append(actions, "pause")
-		}
-	case tracking.Failed:
-		if r.Reason != reasons.RecordRestored {
-			actions = append(actions, "retry")
-		}
-		mayRollBack = rollbackChanges
-	case tracking.Finished:
-		undidNothing := r.Kind == tracking.KindRollback && !r.Ended.IsZero() && noTurnGranted(r)
-		mayRollBack = rollbackChanges
-		mayCommit = keepsPrevious && !undidNothing
-	}
-
-	if mayRollBack {
-		actions = append(actions, "rollback")
-	}
-	if mayCommit {
-		actions = append(actions, "commit")
-	}
-	if r.Status != tracking.None {
-		actions = append(actions, "unstage")
-	}
-	return actions
-}
-
 // NilIfEmpty returns a pointer to s, or nil if s is empty.
 func NilIfEmpty(s string) *string {
 	if s == "" {
@@ -385,4 +332,28 @@ func someTime(t time.Time) *time.Time {
 		return nil
 	}
 	return &t
+}
+
+// StatusFleet returns the fleet section of the status, or nil outside a fleet.
+func (v *View) StatusFleet() *api.StatusFleet {
+	if !v.Fleet {
+		return nil
+	}
+
+	fleet := &v.Run.Fleet
+	status := &api.StatusFleet{
+		Oldest:       fleet.Oldest,
+		MinAvailable: v.MinAvailable,
+		CatchingUp:   append([]string{}, v.slots()...), // never nil
+		LostRollback: v.DueRollback().Version,
+	}
+	if !v.isRejected(fleet.Target.Version) {
+		status.Target = fleet.Target.Version
+	}
+
+	retractable := len(v.limitHistory()) > 1
+	if retractable && v.outageAfterMigration() {
+		status.Migration = fleet.Oldest
+	}
+	return status
 }

@@ -1,12 +1,10 @@
 package decide
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -110,46 +108,6 @@ func (v *View) FailTurn(t tracking.Turn, reason, text string) Step {
 	return v.TurnStep(t.Member, tracking.TurnFailed, text, func(n *tracking.Turn) { n.Reason = reason })
 }
 
-// FailRun returns the step that ends the run as failed or cancelled, with a summary of the members' versions and advice
-// for the operator. run is a draft, and member is the member at fault, if any.
-//
-// If a cancelled run fails for another reason, the record keeps that reason, because it shows whether a member may
-// still restart.
-func (v *View) FailRun(run tracking.Run, member, reason, text string) Step {
-	remedy := v.remedyFor(member, reason)
-	if run.Wish == tracking.Cancel && reason != reasons.Cancelled {
-		text = "cancelled" + By(run.CancelledBy) + "; " + text
-		remedy = "" // the archive is removed at once
-	}
-
-	// Collect the rest of the message while the draft still has its turns. This also records the other failures in
-	// the draft, and queues a rollback if the release has failed as the leader.
-	trials := v.stillOnTrial()
-	otherFailures := v.noteOtherFailures(&run, member)
-	leaderRollback := v.undoFailedLeader(&run)
-
-	run.Status = tracking.Failed
-	run.Phase = ""
-	run.Reason = reason
-	run.FailedMember = member
-	run.Ended = v.Now
-	run.Turns = nil
-	run.Waiting = nil
-	run.Wave.Next = nil
-	run.LastState = text
-
-	summary := fmt.Sprintf("%s%s%s%s. Now: %s.", text, otherFailures, leaderRollback, trials, v.describeVersions())
-	if run.Wish != tracking.Cancel && reason != reasons.Cancelled {
-		summary = "failed: " + summary
-	}
-	if remedy != "" {
-		summary += " Next: " + remedy + "."
-	}
-	run.FinalState = summary
-	run.Add(v.Now, member, "run.failed", summary)
-	return writeRun(run)
-}
-
 // Changes reports whether r differs from v.Run in a way that can affect a decision. It ignores the transcript, and the
 // texts and times of turns: a member that wrote the run only to update those would do so again after every read,
 // forever.
@@ -178,25 +136,4 @@ func essentials(r tracking.Run) tracking.Run {
 		r.Turns = append(r.Turns, t)
 	}
 	return r
-}
-
-// Tombstone returns the step that marks the run as removed by who. Its result and transcript remain readable.
-func (v *View) Tombstone(who string) Step {
-	run := v.Draft()
-	run.Archive.Version = v.RunVersion()
-
-	what := fmt.Sprintf("archive of %s and the record", Title(run.Archive))
-	if run.Kind == tracking.KindRollback {
-		what = "the record of the rollback to " + Title(run.Archive)
-	}
-	run.Add(v.Now, "", "run.removed", fmt.Sprintf("removed%s: %s. Now: %s", By(who), what, v.describeVersions()))
-
-	run.Status = tracking.None
-	run.Wish = tracking.Go
-	run.Phase = ""
-	run.Turns = nil
-	run.Removed = v.Now
-	run.Archive = tracking.Archive{Product: run.Archive.Product, Version: run.Archive.Version}
-	run.Back = tracking.Back{}
-	return writeRun(run)
 }

@@ -3,12 +3,10 @@ package decide
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
@@ -335,49 +333,6 @@ func (v *View) grantTo(run *tracking.Run, member string, wentEarlier, total int)
 	run.Add(v.Now, member, "member.granted", text)
 
 	v.beginLeaderTrial(run, member)
-}
-
-// byZone sorts due by zone if Rollout.ByZone is set, beginning with the zone in progress. Members that need an
-// exclusive turn stay at the end.
-func (v *View) byZone(due []string) []string {
-	if !v.rollout().ByZone {
-		return due
-	}
-
-	currentZone := v.Reports[v.Run.LastMember].Zone
-	if len(v.Run.Turns) > 0 {
-		currentZone = v.Run.Turns[0].Zone
-	}
-
-	exclusive := map[string]bool{}
-	for _, m := range v.Members {
-		if v.isExclusive(m) {
-			exclusive[string(m.ID)] = true
-		}
-	}
-
-	// Group the members by zone, and keep their order within each.
-	inZone := map[string][]string{}
-	var otherZones, last []string
-	for _, id := range due {
-		if exclusive[id] {
-			last = append(last, id)
-			continue
-		}
-
-		zone := v.Reports[id].Zone
-		if inZone[zone] == nil && zone != currentZone {
-			otherZones = append(otherZones, zone)
-		}
-		inZone[zone] = append(inZone[zone], id)
-	}
-
-	stable.Sort(otherZones, strings.Compare)
-	sorted := inZone[currentZone]
-	for _, zone := range otherZones {
-		sorted = append(sorted, inZone[zone]...)
-	}
-	return append(sorted, last...)
 }
 
 // A fleet member learns of its grant with its next heartbeat, whose interval grows with the fleet: it is 42 seconds for

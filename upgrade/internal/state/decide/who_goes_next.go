@@ -2,9 +2,10 @@ package decide
 
 import (
 	"fmt"
+	"slices"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -105,37 +106,6 @@ func (v *View) grant() Step {
 	return v.finish(done)
 }
 
-// mismatchUnlessCheckFailed returns a message if a rollback would leave member id on the wrong version, and otherwise
-// "". It also returns "" if report has a failed check, which takes precedence as the reason to fail the run.
-func (v *View) mismatchUnlessCheckFailed(id string, report tracking.Report) string {
-	if check := report.Checked; check != nil && check.Text != "" {
-		return ""
-	}
-	return v.rollbackMismatch(id, report)
-}
-
-// checkFailed handles the failed prerequisite check c of member id: it tolerates the failure if MaxFailures allows, and
-// otherwise fails the run. done is the number of finished members.
-func (v *View) checkFailed(id string, c tracking.Checked, done int) Step {
-	if v.belowMaxFailures() {
-		return v.tolerate(tracking.Failure{Member: id, Reason: c.Reason, Text: "is not ready: " + c.Text})
-	}
-	return v.failNotReady(id, c.Reason, c.Text, done)
-}
-
-// failNotReady fails the run because member id does not meet a prerequisite, once the active turns have ended. done is
-// the number of finished members.
-func (v *View) failNotReady(id, reason, why string, done int) Step {
-	if len(v.Run.Turns) > 0 {
-		return Step{}
-	}
-	text := id + " is not ready: " + why
-	if done == 0 {
-		text += "; no member was changed"
-	}
-	return v.FailRun(v.Draft(), id, reason, text)
-}
-
 // waitForAdmission records wait as the reason why no turn can be granted, and fails the run once the wait has lasted
 // for MemberTimeout. A new coordinator, or a pause, restarts that timer.
 func (v *View) waitForAdmission(wait *tracking.Waiting) Step {
@@ -168,52 +138,33 @@ func (v *View) waitForAdmission(wait *tracking.Waiting) Step {
 	return step
 }
 
-// AwaitsCheck reports whether member has yet to report its prerequisite checks for this run.
-func (v *View) AwaitsCheck(member string) bool {
-	return v.checkResult(member) == nil && !v.Finished(member)
-}
-
-// waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.
-func (v *View) waitForCheck(m cluster.Member) Step {
-	if len(v.Run.Turns) > 0 {
-		return Step{} // neither fail the run nor record a wait while turns are active
-	}
-
-	id := string(m.ID)
-	timeout := v.Plan.Rules.MemberTimeout
-	left := timeout - v.Local.WaitedFor[id]
-	if left <= 0 {
-		text := fmt.Sprintf("%s has not reported within %v whether it is ready", id, timeout)
-		if v.OnTrial(id) {
-			text = fmt.Sprintf("%s has not finished the trial of an earlier run within %v", id, timeout)
-		}
-		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed, text)
-	}
-	if v.Healthy(id) {
-		return Step{Wait: left}
-	}
-
-	// The member is unhealthy, so tell the operator what the run waits for.
-	var wait *tracking.Waiting
-	if v.OnTrial(id) {
-		// The binary on trial may be the cause.
-		wait = trialWait(id, v.Reports[id].Version)
-		wait.Message += "; it is not healthy, or does not answer"
-		wait.Do = "wait for the end of its trial, or bring it back" + orRetryWithout(id)
-	} else {
-		wait = &tracking.Waiting{
-			Gate:    GateAdmission,
-			Reason:  reasons.MemberUnhealthy,
-			Member:  id,
-			Message: id + " does not answer, and has not been checked",
-			Do:      "bring it back; the upgrade then continues automatically" + orRetryWithout(id),
-		}
-	}
-	wait.Because = []string{id}
-	wait.Until = v.Now.Add(left)
-	wait.Owner = "the run's timeout for " + id
-	return v.recordWait(wait)
-}
-
 // noTurnGranted reports whether no member has had a turn in r.
 func noTurnGranted(r *tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
+
+// byFitness sorts due, the members that await a turn, by the condition of their replicas. It keeps the order of those
+// with the same rank.
+func (v *View) byFitness(due []string) []string {
+	if v.Fleet {
+		return due
+	}
+
+	const first, unchanged, last = -1, 0, 1
+	rank := func(id string) int {
+		standing := v.standing(id)
+		if standing.Stalled {
+			return first // the others wait for it
+		}
+		if standing.LeaderFailure != "" && v.Run.ID == LeaderRollback(standing.Run) {
+			return first // its failure has caused the rollback in progress
+		}
+		if standing.Damaged != "" && v.holdsQuorum(id) {
+			return last // it cannot be compared with the others
+		}
+		return unchanged
+	}
+
+	if !slices.ContainsFunc(due, func(id string) bool { return rank(id) != unchanged }) {
+		return due
+	}
+	return stable.Sorted(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })
+}

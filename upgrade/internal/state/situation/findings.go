@@ -7,9 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // The topics of findings, besides the kinds of a Trouble.
@@ -27,9 +25,6 @@ const (
 
 // maxCacheAge is how long a cache may hold the feed without a warning: the default time between two polls.
 const maxCacheAge = time.Hour
-
-// feedGracePeriod is how long the feed may be unreachable without a warning. The alert rule waits just as long.
-const feedGracePeriod = 6 * time.Hour
 
 // maxFindingMembers is the most members that a Finding lists.
 const maxFindingMembers = 50
@@ -118,49 +113,6 @@ func (m *moment) runNotices() []Finding {
 	return list
 }
 
-// feedFindings returns the findings about automatic updates.
-func (m *moment) feedFindings() []Finding {
-	feed := feedOf(&m.Status)
-	var list findingList
-
-	if problem := feedProblem(feed); problem != nil {
-		severity := Warning
-		if problem.Reason == reasons.FeedUnreachable && m.now.Sub(problem.Since) < feedGracePeriod {
-			severity = Info
-		}
-		list.add(TopicFeed, severity, "Updates from the feed are blocked: "+problem.Message, problem.Do)
-	}
-
-	if wait := feed.Waiting; wait != nil && wait.Reason == reasons.TriedBefore {
-		list.add(TopicFeed, Warning, "A release is held back: "+wait.Message, wait.Do)
-	}
-
-	if feed.CacheAge > maxCacheAge {
-		const detail = "A cache had held it for %d minutes. Have its host serve it with Cache-Control: no-cache"
-		list.add(TopicRelease, Warning, "The feed may be outdated, and hide a withdrawal",
-			fmt.Sprintf(detail, feed.CacheAge/time.Minute))
-	}
-
-	if download := feed.Download; download != nil && download.Warning != "" {
-		downloadIsStaged := Staged(&m.Status) && m.Run != nil && m.Run.ID == download.Run
-		if downloadIsStaged {
-			list.add(TopicRelease, Warning, "Check the staged release before you start it", download.Warning)
-		}
-	}
-	return list
-}
-
-// feedProblem returns the first thing that blocks automatic updates, or nil.
-func feedProblem(feed *api.StatusFeed) *tracking.Waiting {
-	if feed.Problem != nil {
-		return feed.Problem
-	}
-	if feed.Download != nil && feed.Download.Failed != nil {
-		return feed.Download.Failed
-	}
-	return FeedBlocked(*feed)
-}
-
 // CutText lists on one line the requests and jobs that restarts interrupted.
 func CutText(cut *tracking.CutWork) string {
 	var parts []string
@@ -171,14 +123,6 @@ func CutText(cut *tracking.CutWork) string {
 		parts = append(parts, fmt.Sprintf("And %d more", more))
 	}
 	return strings.Join(parts, ". ")
-}
-
-// FeedBlocked returns what automatic updates are waiting for if it needs manual intervention, and otherwise nil.
-func FeedBlocked(f api.StatusFeed) *tracking.Waiting {
-	if f.Waiting == nil || ReasonOf(f.Waiting.Reason).Wait != ManualFeed {
-		return nil
-	}
-	return f.Waiting
 }
 
 // whyArchiveUnusable returns why no run can start with the archive on record; "" if one can.

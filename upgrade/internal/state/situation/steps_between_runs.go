@@ -211,11 +211,3 @@ func observed(s *api.Status) bool {
 		return m.Observation != nil || baking
 	})
 }
-
-// unblockFeed suggests the manual fix if automatic updates are blocked for one of the reasons in among.
-func (p *plan) unblockFeed(among ...string) {
-	wait := feedOf(&p.Status).Waiting
-	if wait != nil && slices.Contains(among, wait.Reason) {
-		p.add("for updates from the feed, " + ReasonOf(wait.Reason).Fix)
-	}
-}

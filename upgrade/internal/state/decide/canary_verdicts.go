@@ -4,16 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Each member judges its own binary (package canary) and reports the verdict. This file turns the verdicts into steps.
-// A member prolongs its trial by setting Rejoin.Soaking, and a cancellation drops such a turn. A member that the
-// analysis has rolled back may be deferred, which gives it a second turn before the leader's.
+// A member prolongs its trial by setting Rejoin.Soaking, and a cancellation drops such a turn.
 
 const (
 	// ByAnalysis is the user name under which an alarm pauses a run. The pause is an ordinary one, so that leaders with
@@ -82,19 +78,6 @@ func (v *View) ReportAnalysis(report *tracking.Report) {
 		report.Analysis = withoutSeries(result)
 	}
 	report.AnalysisOf = v.Boot
-}
-
-// statusMayShow reports whether the status may show own, the local member's canary result, as the evidence.
-func (v *View) statusMayShow(own *tracking.Analysis) bool {
-	if v.Local.OnTrial || own.Verdict == tracking.VerdictDegraded || own.Verdict == tracking.VerdictFailed {
-		return true
-	}
-	if own.Run != v.Run.Chain() {
-		return false
-	}
-
-	shown := v.Run.Analyzed().Evidence
-	return betterEvidence(own, shown) || shown.Member == v.Self
 }
 
 // analysisOf returns a member's canary result for this run, or nil if the member has none or is unhealthy.
@@ -269,59 +252,6 @@ func (v *View) noteVerdict(run *tracking.Run) {
 	run.Turn(v.Self).Verdict = own.Verdict
 }
 
-// deferred reports whether a member was rolled back by canary analysis, and was promised a second turn.
-func (v *View) deferred(id string) bool { return slices.Contains(v.Run.Analyzed().Deferred, id) }
-
-// mayDefer reports whether the member of turn, which canary analysis has rolled back, may get a second turn instead of
-// failing the run. before is the number of other failed turns that will be deferred first.
-func (v *View) mayDefer(turn tracking.Turn, before int) bool {
-	rolledBack := turn.State == tracking.TurnFailed && turn.Reason == reasons.PutBack
-	if !rolledBack || turn.Verdict != tracking.VerdictFailed {
-		return false
-	}
-
-	// A run allows one such member, plus one per hundred members: an unrelated outage that coincides with a restart
-	// looks like a bad release, and large runs occasionally meet one.
-	allowance := min(1+len(v.Members)/limits.SecondTurnOneIn, maxListed)
-	used := len(v.Run.Analyzed().Deferred) + before
-	if used >= allowance {
-		return false
-	}
-
-	if v.deferred(turn.Member) {
-		return false // this was its second turn
-	}
-	if v.holdsQuorum(turn.Member) || v.Run.Wish == tracking.Cancel {
-		return false
-	}
-	return !v.isCanary(v.Run) // a failed canary always aborts the upgrade
-}
-
-// deferTurn removes turn, which has failed canary analysis, and schedules a second turn for its member at the end of
-// the run, in case an unrelated outage caused the failure.
-func (v *View) deferTurn(turn tracking.Turn) Step {
-	step := v.dropTurn(turn.Member, "member.deferred", "gets a second turn at the end of the run: "+turn.Text)
-
-	state := step.Run.Analyzed()
-	state.Deferred = append(slices.Clip(state.Deferred), turn.Member)
-	step.Run.Analysis = state
-
-	v.endInWave(&step.Run)
-	return step
-}
-
-// deferredLast filters due, the members that await a turn, so that those which have failed canary analysis get their
-// second turn last: it omits them unless no others are left.
-func (v *View) deferredLast(due []string) []string {
-	if len(v.Run.Analyzed().Deferred) == 0 {
-		return due
-	}
-	if others := slices.DeleteFunc(slices.Clone(due), v.deferred); len(others) > 0 {
-		return others
-	}
-	return due
-}
-
 // analysisWait returns the wait reason for a healthy member whose trial canary analysis has prolonged.
 func analysisWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting {
 	activity := cmp.Or(rejoin.Awaits, "is comparing it with the previous binary")
@@ -334,98 +264,4 @@ func analysisWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting
 		Owner:   "when it is accepted at the latest, if it stays healthy",
 		Do:      "nothing",
 	}
-}
-
-// StatusAnalysis returns the canary analysis section of the status, or nil if there is no result.
-func (v *View) StatusAnalysis() *api.StatusAnalysis {
-	v = v.WithDueAlarms()
-	shown, resultOf, ok := v.analysisToShow()
-	if !ok {
-		return nil
-	}
-
-	count := v.countVerdicts(resultOf)
-	evidence := v.evidenceToShow(shown, count, resultOf)
-	if evidence == nil {
-		return nil
-	}
-
-	getsNoSecondTurn := func(id string) bool {
-		return v.Run.Status != tracking.Working || v.Finished(id) || v.failure(id) != nil
-	}
-	return &api.StatusAnalysis{
-		Evidence: *evidence,
-		Alarm:    shown.Alarm,
-		Held:     v.pausedForAlarm(),
-		Degraded: count.degraded[:min(len(count.degraded), maxListed)],
-		Deferred: slices.DeleteFunc(slices.Clone(shown.Deferred), getsNoSecondTurn),
-	}
-}
-
-// analysisToShow returns the analysis that the status shows, with the current text of its alarm, and the members'
-// verdicts on its release. ok is false if there is no such analysis.
-func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
-	// inEffect is the canary alarm that is in effect, with an up-to-date text. Its Version is "" if there is none.
-	var inEffect api.Alarm
-	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary { // canary alarms are listed first
-		inEffect = all[0]
-	}
-
-	// Show this run's analysis if it has raised that alarm.
-	ofThisRun := v.Run.Analyzed()
-	if ofThisRun.Alarm != "" && VersionOf(ofThisRun) == inEffect.Version {
-		ofThisRun.Alarm = inEffect.Text
-		return ofThisRun, v.analysisOf, true
-	}
-
-	// While no run is in progress, show the analysis of an earlier run if that one has raised the alarm. Older commands
-	// and the web page read only this section of the status, and would otherwise miss the alarm.
-	if v.Run.Status != tracking.Working {
-		for _, ofEarlierRun := range v.Run.Alarms { // Run.Alarms stores whole analyses
-			if VersionOf(ofEarlierRun) == inEffect.Version {
-				ofEarlierRun.Alarm = inEffect.Text
-				return ofEarlierRun, v.verdictsOn(inEffect.Version), true
-			}
-		}
-	}
-
-	// There is no alarm to show, so show this run's analysis without one, provided that the run has started.
-	if v.Run.Started.IsZero() {
-		return tracking.RunAnalysis{}, nil, false
-	}
-	ofThisRun.Alarm = ""
-	return ofThisRun, v.analysisOf, true
-}
-
-// evidenceToShow returns the one member's result that the status shows for the analysis shown, or nil if there is none.
-func (v *View) evidenceToShow(shown tracking.RunAnalysis, count verdictCount, resultOf verdicts) *tracking.Analysis {
-	// Unless there is an alarm to explain, show the trial that the run is waiting for.
-	if shown.Alarm == "" {
-		if awaited := v.awaitedVerdict(); awaited != nil {
-			return awaited
-		}
-		for _, turn := range v.Run.Turns {
-			if live := v.analysisOf(turn.Member); live != nil && turn.State == tracking.Rejoining {
-				return live
-			}
-		}
-	}
-
-	// If the analysis has stored no result, take the best one that count has found in the members' reports.
-	stored := shown.Evidence
-	if stored == nil {
-		return cmp.Or(count.first, count.failed) // a trial may fail after its run was cancelled
-	}
-
-	// Prefer to show a degraded member, unless the stored result explains why the run has failed.
-	explainsFailure := stored.Verdict == tracking.VerdictFailed && v.Run.Status == tracking.Failed
-	if len(count.degraded) > 0 && stored.Verdict != tracking.VerdictDegraded && !explainsFailure {
-		return count.first // a degraded member's result
-	}
-
-	// The member's report has the time series, and may be newer.
-	if latest := resultOf(stored.Member); latest != nil && latest.Verdict == stored.Verdict {
-		return latest
-	}
-	return stored
 }

@@ -1,0 +1,113 @@
+package fleet
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/version"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// maxRan is how many binaries the journal lists as having been fleet members. The list reaches further back than any
+// previous binary that is still kept.
+const maxRan = 32
+
+// updateJournal saves in the local journal the fleet state that must survive a restart or a database restore: the
+// running binary, the revision of the record, the outcomes of releases, and the oldest allowed version. It writes only
+// if something has changed.
+func (m *Member) updateJournal(v *decide.View) {
+	stored := m.started.Journal.Now()
+	next := m.nextJournalState(&stored, v)
+	writable := stored.Broken == nil && m.started.Program.Path != ""
+	if !writable || reflect.DeepEqual(next, stored.Fleet) {
+		return
+	}
+
+	err := m.started.Journal.Note(func(j *journal.Journal) {
+		// Other goroutines write these two.
+		next.Migrated = j.Fleet.Migrated
+		next.Suspect = j.Fleet.Suspect
+		j.Fleet = next
+	})
+	if err != nil && !errors.Is(err, journal.ErrRollingBack) {
+		m.log.Warn("cannot record the state of the fleet in the journal", "error", err)
+	}
+}
+
+// nextJournalState returns stored.Fleet, brought up to date with the running binary and the record in v. It writes
+// nothing.
+func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journal.Fleet {
+	inRecord := v.Run.Fleet
+	next := stored.Fleet
+
+	running := archive.Digest(v.Local.Digest)
+	if m.installedDeliberately(stored, running) {
+		next.Pinned = inRecord.SetBy // do not catch up to the current target, which the run SetBy has set
+	}
+	next.Program = running
+	if !slices.Contains(next.Ran, running) { // Ran lists the last maxRan binaries that ran here
+		recent := next.Ran[max(0, len(next.Ran)-maxRan+1):]
+		next.Ran = append(slices.Clone(recent), running)
+	}
+
+	// Remember how far the record has come, so that a restored database can be detected. A record that has lost writes
+	// (Rewound) must not overwrite that.
+	seen := fmt.Sprint(inRecord.SetBy, " ", inRecord.Oldest, " ", inRecord.HaltedAt.Unix(), " ", inRecord.Requested,
+		" ", v.Run.ID)
+	if seen != next.Seen && !v.Rewound {
+		next.Rev = v.Run.Rev
+		next.Seen = seen
+		next.Mark = record.LastMark(&v.Run)
+	}
+	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(&v.Run))
+
+	// Raise the oldest version that may run here to the fleet's limit, and to the last NoWayBack on this machine
+	// (Migrated). That is permanent, so it waits for the end of a trial, in which a NoWayBack may still be retracted.
+	if stored.Idle() {
+		next.Oldest = raiseVersionLimit(next.Oldest, inRecord.Oldest, v.Local.Version)
+		next.Oldest = raiseVersionLimit(next.Oldest, next.Migrated, v.Local.Version)
+	}
+
+	if next.Member == m.id && m.Record.Contested() {
+		// A running clone has the same ID. A Place that matches no machine makes the next start choose a new ID.
+		next.Place = contested
+	}
+	return next
+}
+
+// installedDeliberately reports whether an operator or a requested rollback has installed the binary running, since the
+// fleet state of the journal stored was last updated.
+func (m *Member) installedDeliberately(stored *journal.Journal, running archive.Digest) bool {
+	if last := stored.Fleet.Program; last == "" || last == running {
+		return false // no change of the binary is known
+	}
+	if stored.New == running && !stored.Back && stored.Phase != journal.PhaseNone {
+		return false // an upgrade has installed it
+	}
+	return m.started.PutBackFrom == "" // otherwise a local rollback has restored it
+}
+
+// raiseVersionLimit returns the new minimum version: limit if that is higher than current and the running version meets
+// it, and otherwise current. The machine refuses to roll back from an archive older than that minimum.
+func raiseVersionLimit(current, limit, running string) string {
+	if !version.AtMost(limit, running) {
+		return current
+	}
+	if current == "" {
+		return limit
+	}
+
+	order, ordered := version.Compare(current, limit)
+	if ordered && order < 0 {
+		return limit
+	}
+	if !ordered && limit == running { // of versions that cannot be ordered, the running one wins
+		return limit
+	}
+	return current
+}

@@ -1,0 +1,114 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// reportSources identifies the state from which a peer report is built.
+type reportSources struct {
+	journal uint64 // see journal.Store.Changes
+	feed    api.PeerFeed
+	atPath  string
+}
+
+// maxReportAge is how long a peer report may miss a change that reportSources does not cover, such as the removal of
+// the feed's state file.
+const maxReportAge = 10 * time.Second
+
+// refreshPeerReport rebuilds this member's status report, unless it is still current. If it has changed, the control
+// loop publishes it in the shared record, where other members read it.
+func (m *Member) refreshPeerReport(ctx context.Context) {
+	// Read the sources first, so that the next call notices a change during Report.
+	sources := reportSources{journal: m.started.Journal.Changes(), feed: m.FeedState(), atPath: m.AtPath(ctx)}
+	if sources == m.reported && time.Now().Before(m.reportExpires) {
+		return
+	}
+
+	report := m.Report(ctx)
+	m.reported = sources
+
+	// Some parts of a report can change although the sources above do not. A report with such a part expires at once.
+	changesWithTime := report.Bake != nil || report.Setback.Pending
+	dependsOnOtherFiles := len(report.Old) > 0 || report.Data != nil
+	if changesWithTime || dependsOnOtherFiles {
+		m.reportExpires = time.Time{}
+	} else {
+		m.reportExpires = time.Now().Add(maxReportAge)
+	}
+
+	m.mu.Lock()
+	m.keepPublishedEnd(m.peer.Bake, report.Bake)
+	m.keepPublishedEnd(m.peer.Observation, report.Observation)
+	m.peer = report
+	m.mu.Unlock()
+
+	if text, err := json.Marshal(report); err == nil {
+		m.setPresence(func(p *tracking.Presence) { p.Peer = string(text) })
+	}
+}
+
+// keepPublishedEnd gives next the end time of published, unless the change is worth a write. The end of an observation
+// shifts slightly all the time, and by minutes while its run is working. Either may be nil. The caller holds m.mu.
+func (m *Member) keepPublishedEnd(published, next *api.StatusBake) {
+	if published == nil || next == nil {
+		return
+	}
+	if published.Until.IsZero() || next.Until.IsZero() {
+		return
+	}
+	shift := next.Until.Sub(published.Until).Abs()
+	if m.view.Run.Status == tracking.Working || shift < time.Minute {
+		next.Until = published.Until
+	}
+}
+
+// Reports reads the reports of the other healthy members from the record, and returns them by ID. It implements
+// peer.Relay.
+func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
+	ids := m.healthyPeers(members)
+	found := map[string]api.PeerReport{}
+
+	// Read all reports at once only if several are needed, and otherwise one by one below. A follower that needs only
+	// the leader's report must not read them all.
+	var all decide.View
+	if len(ids) > 2 {
+		var err error
+		if all, err = m.Record.ReadAll(ctx); err != nil {
+			return found
+		}
+	}
+
+	for _, id := range ids {
+		stored, alreadyRead := all.Reports[id]
+		if !alreadyRead {
+			stored, _ = m.Record.Report(ctx, id) // an error counts as no answer
+		}
+
+		var report api.PeerReport
+		if err := json.Unmarshal([]byte(stored.Presence.Peer), &report); err != nil || report.Member != id {
+			continue
+		}
+		// A hung engine sets Unready too, which does not mean that the application has stopped serving.
+		report.Ready = !stored.Presence.Unready || stored.Presence.Hung
+		report.At = stored.At
+		found[id] = report
+	}
+	return found
+}
+
+// healthyPeers returns the IDs of the healthy members, except this one.
+func (m *Member) healthyPeers(members []cluster.Member) (ids []string) {
+	for _, other := range members {
+		if other.Healthy && string(other.ID) != m.id {
+			ids = append(ids, string(other.ID))
+		}
+	}
+	return ids
+}

@@ -1,0 +1,119 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
+)
+
+// checkData returns a refusal unless the old version of target can read the current data. With restore, the Readable
+// hook is not asked, and the pre-upgrade copy must be restorable instead.
+func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.RollbackTarget,
+	restore bool) *api.Refusal {
+	to := target.OldVersion
+	barrier := c.Started.Barrier().Check(to, "")
+	facts := reversal.Facts{reversal.Migrated: target.Shut, reversal.Barrier: barrier != nil}
+
+	// The hook may be slow, so it is asked only if nothing else forbids the rollback.
+	var hookErr error
+	asksHook := !restore && c.c.Readable != nil
+	if asksHook && reversal.Decide(facts, reversal.OnRequest).Allows() {
+		hookErr = c.readable(ctx, to)
+		hangs := hookTimedOut(hookErr)
+		facts[reversal.Unanswered] = hangs
+		facts[reversal.Unreadable] = hookErr != nil && !hangs
+	}
+
+	switch reversal.Decide(facts, reversal.OnRequest).Reason {
+	case reversal.Migrated:
+		why := fmt.Sprintf("has data that %s cannot read any more, according to %s", to, target.NewVersion)
+		return c.refuse(reasons.DataNotReadable, why, rollForward)
+	case reversal.Barrier:
+		return c.refuse(reasons.DataNotReadable, "has data that "+to+" cannot read: "+barrier.Error(), rollForward)
+	case reversal.Unanswered:
+		why := fmt.Sprintf("cannot check whether %s can read the data: %v", to, hookErr)
+		return c.refuse(reasons.DataNotReadable, why,
+			"its Readable hook hangs: restart that server and repeat the rollback, or stop it and use put-back")
+	case reversal.Unreadable:
+		return c.refuseUnreadable(v, to, hookErr)
+	}
+
+	if !restore {
+		return nil
+	}
+	if c.c.Machine.Method.Overlaps {
+		return c.Data.mayRestoreInHandOver(v, to)
+	}
+	return c.Data.mayRestore(v, to)
+}
+
+// refuseUnreadable returns the refusal for data that the version to cannot read, as the Readable hook has reported with
+// cause. The remedy offers to restore the copy of the data, if that is possible.
+func (c *Checker) refuseUnreadable(v *decide.View, to string, cause error) *api.Refusal {
+	remedy := rollForward
+	if c.Data.mayRestore(v, to) == nil {
+		remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " +
+			rollForward
+	}
+
+	refusal := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), remedy)
+	refusal.Err = cause
+	return refusal
+}
+
+// Unreadable returns why the previous binary could not read the data if the binary on trial were rolled back, or "" if
+// it could. known is false if that could not be determined.
+func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
+	// If the data were copied before the trial, the previous binary can always start with that copy. Replicated data
+	// are never restored from one.
+	if c.Data.Copies() {
+		members, err := c.Cluster.Members(ctx)
+		if !replicated(&decide.View{Self: c.Self, Members: members}) {
+			return "", err == nil
+		}
+	}
+	return c.AskReadable(ctx, c.journal().OldVersion)
+}
+
+// AskReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
+// "". known is false if there is no reliable answer now, for example because the hook timed out.
+func (c *Checker) AskReadable(ctx context.Context, version string) (why string, known bool) {
+	// Escaped means that the running binary was installed because the previous one crashed on an entry of the log. The
+	// hook is not asked then. The crash is known to be the fault of the previous binary once the running one has caught
+	// up, and has thus applied that entry.
+	if c.journal().Escaped {
+		if !c.Health.CaughtUp(ctx, 0) {
+			return "", false
+		}
+		return version + " crashes on an entry of the log", true
+	}
+	if c.c.Readable == nil {
+		return "", true
+	}
+
+	err := c.readable(ctx, version)
+	if err == nil {
+		return "", ctx.Err() == nil
+	}
+
+	saved := c.journal()
+	if c.Started.OutOfDescriptors() {
+		// The hook could not open the data, so its last answer stands.
+		return cmp.Or(saved.Unreadable, saved.Bake.NoRollback), false
+	}
+	why = fmt.Sprintf("%s cannot read the data: %v", version, err)
+	return why, ctx.Err() == nil && !hookTimedOut(err)
+}
+
+// hookTimedOut reports whether err means that a hook gave no answer within its time limit.
+func hookTimedOut(err error) bool {
+	return errors.Is(err, cutoff.ErrAbandoned) || errors.Is(err, context.DeadlineExceeded)
+}

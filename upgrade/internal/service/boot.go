@@ -1,0 +1,113 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/secret"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/datacopy"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// bootSettings are the comparable settings that only Boot reads. Run warns if they have changed since.
+type bootSettings struct {
+	data                                    string
+	lameDuck, drainBound, quiet, closeAfter time.Duration
+	cutRequests, keepChildren               bool
+}
+
+// bootSettings returns the settings that only Boot reads, so that Run can warn if the application changed them too
+// late.
+func (c *Config) bootSettings() bootSettings {
+	return bootSettings{
+		data:         c.Data.Path,
+		lameDuck:     c.Restart.LameDuck,
+		drainBound:   c.Restart.DrainBound,
+		quiet:        c.Restart.Quiet,
+		closeAfter:   c.Restart.CloseAfter,
+		cutRequests:  c.Restart.CutRequests,
+		keepChildren: c.Restart.KeepChildren,
+	}
+}
+
+// Boot reads the journal, which may roll back, prepares the data and takes the sockets over.
+func (s *Service) Boot(c *Config) error {
+	if c.Product == "" || c.Version == "" {
+		return c.errorf("Config.Product and Config.Version are required: archives name the product they are for")
+	}
+	if secret.IsKey(c.dir()) {
+		return c.errorf("Config.Dir and %s name a directory: %w", c.dirVariable(), secret.ErrKey)
+	}
+
+	if c.Upgrade.Logger == nil {
+		c.Upgrade.Logger = hclog.Default().Named("upgrade")
+	}
+	c.cleanEnv()
+
+	// The barrier in the upgrade directory keeps a binary from starting on data that it cannot use. Prefer the barrier
+	// that the old process has passed on, and pass it on in turn.
+	dataBarrier := cmp.Or(barrier.Take(), barrier.Barrier{Dir: Absolute(c.dir())})
+	dataBarrier.Pass()
+
+	// upgrade.Boot does not return if it rolls back.
+	var err error
+	c.Started, err = upgrade.Boot(c.identity())
+	if err != nil {
+		cutoff.Log(c.Upgrade.Logger).Warn("the server is serving, but cannot upgrade itself", "error", err)
+	}
+	if err := dataBarrier.Admit(context.Background(), c.Version, c.Started.Program.Digest); err != nil {
+		return c.errorf("%w", err)
+	}
+
+	c.Started.InFleet(c.Fleet)
+	if err := s.prepareData(c); err != nil {
+		return c.errorf("%w", err)
+	}
+
+	// Take the sockets over from the previous binary.
+	socketConfig := c.Restart
+	socketConfig.AcceptWhenReady = true // Run calls Ready
+	if socketConfig.Logger == nil {
+		socketConfig.Logger = c.Upgrade.Logger
+	}
+	c.Sockets, err = restart.New(socketConfig)
+	if err != nil {
+		return c.errorf("%w", err)
+	}
+	s.meter.Store(c.Sockets.Exec().Traffic)
+
+	// The application may open its data next, and hang. An automatic rollback in that time needs a restart method.
+	c.Started.LeavesBy(c.Sockets.Exec())
+
+	booted := c.bootSettings()
+	s.booted = &booted
+	return nil
+}
+
+// prepareData copies the application's data before a new binary's trial, or checks and if necessary restores it after a
+// rollback. It does nothing without Config.Data, and excludes the library's own files.
+func (s *Service) prepareData(c *Config) error {
+	data := c.Data
+	if data.Path == "" {
+		return nil
+	}
+
+	data.Version = c.Version
+	dir := Absolute(c.dir()) // it may be inside the data directory, or be that directory
+	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName),
+		filepath.Join(dir, feedName))
+	if data.Logger == nil {
+		data.Logger = c.Upgrade.Logger
+	}
+
+	s.data = datacopy.New(data)
+	return s.data.Prepare(c.Started)
+}

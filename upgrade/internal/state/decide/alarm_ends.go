@@ -1,0 +1,127 @@
+package decide
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
+)
+
+// LineAlarmEnded is the type of the transcript line that explains why an alarm has ended.
+const LineAlarmEnded = "canary.cleared"
+
+// endAlarm returns state without its alarm, and a draft of the run that gives the reason.
+func (v *View) endAlarm(state tracking.RunAnalysis, reason string) (tracking.RunAnalysis, *tracking.Run) {
+	state.Alarm = ""
+	state.AlarmAt = time.Time{}
+	state.Degraded = nil
+
+	// An outage that has ended is not accepted for the future.
+	if v.Run.Status != tracking.Working {
+		isOutage := func(key string) bool { return key == finding.Outage }
+		state.Accepted = slices.DeleteFunc(slices.Clone(state.Accepted), isOutage)
+	}
+
+	run := v.draftKeepingWait()
+	run.Add(v.Now, "", LineAlarmEnded, alarmEnded+reason)
+	return state, run
+}
+
+const alarmEnded = "the alarm of the canary analysis has ended: "
+
+// whyAlarmEnds returns the reason to end the canary alarm of state, or "" if there is no alarm or it continues. count
+// summarizes the members' current verdicts. runOver means that the release's run is not in progress.
+func (v *View) whyAlarmEnds(
+	state tracking.RunAnalysis, count verdictCount, verdict verdicts, overruled, runOver bool,
+) string {
+	if state.Alarm == "" || state.Evidence == nil || count.warrantsAlarm() {
+		return ""
+	}
+
+	version := state.Evidence.Version
+	switch {
+	case !v.Run.Committed.IsZero():
+		return version + " was committed"
+	case overruled && v.replacing(version):
+		// Keep the alarm, because it stores the accepted findings, and a member may still roll back to version.
+		return ""
+	case overruled && runOver:
+		return "an operator has overruled it"
+	case runOver && !v.inUse(version) && !v.replacing(version):
+		return "no member runs " + version + " any more"
+	case v.recoveredFromAlarm(state, count, verdict):
+		return version + " has recovered"
+	}
+	return ""
+}
+
+// recoveredFromAlarm reports whether the release is known to have recovered from alarm, which must have evidence. count
+// summarizes the current verdicts.
+func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount, verdictOf verdicts) bool {
+	evidence := alarm.Evidence
+	if evidence.Final { // the failure is of a kind that cannot recover
+		return false
+	}
+
+	// An alarm about a leader recovers only when the local member, which leads now, has passed as the leader.
+	if evidence.Leader {
+		local := verdictOf(v.Self)
+		passedAsLeader := local != nil && local.Leader && local.Verdict == tracking.VerdictPassed
+		if !passedAsLeader {
+			return false
+		}
+	}
+
+	onceDegraded := alarm.Degraded
+	if len(onceDegraded) == 0 { // an older library version raised the alarm
+		onceDegraded = []string{evidence.Member}
+	}
+
+	// A member that was degraded during the alarm may have lost its verdict since, and is then missing from count. So
+	// both kinds of alarm also look at those members.
+	if ofCrashes(alarm) {
+		return v.crashesAreOver(evidence, onceDegraded, verdictOf) && !count.warrantsAlarm()
+	}
+	return !count.warrantsAlarmWithLost(onceDegraded, verdictOf)
+}
+
+// lostVerdict reports whether a member has lost its verdict or has rolled back, so that a verdictCount omits it.
+func (verdict verdicts) lostVerdict(id string) bool {
+	latest := verdict(id)
+	return latest == nil || latest.Verdict == tracking.VerdictFailed
+}
+
+// crashesAreOver reports whether those of the crashed members that have lost their verdicts count as recovered. They do
+// once they no longer run the release, and ObservationTime has passed since the evidence of the alarm.
+func (v *View) crashesAreOver(evidence *tracking.Analysis, crashed []string, verdict verdicts) bool {
+	for _, id := range crashed {
+		if !verdict.lostVerdict(id) {
+			continue
+		}
+
+		_, listed := v.MemberOf(id)
+		runsRelease := listed && v.runningVersion(id) == evidence.Version
+		if runsRelease || v.Now.Sub(evidence.At) < limits.ObservationTime {
+			return false
+		}
+	}
+	return true
+}
+
+// warrantsAlarmWithLost is like warrantsAlarm, but members of onceDegraded that have lost their verdicts still count as
+// degraded. The release may have killed them, and their replacements are not judged.
+func (c verdictCount) warrantsAlarmWithLost(onceDegraded []string, verdict verdicts) bool {
+	for _, id := range onceDegraded {
+		if !verdict.lostVerdict(id) {
+			continue
+		}
+		if len(onceDegraded) == maxListed {
+			return true // the list is full, so it may omit more such members
+		}
+		c.degraded = append(c.degraded, id)
+		c.judged++
+	}
+	return c.warrantsAlarm()
+}

@@ -1,0 +1,127 @@
+package decide
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// OverruleAlarms returns the run, which must not be in progress, with all its alarms overruled by the operator by. The
+// leader removes such an alarm once the members no longer report its cause.
+func (v *View) OverruleAlarms(by string) *tracking.Run {
+	run := v.Draft()
+
+	// Held on a run that is not paused marks its alarm as overruled.
+	if run.Analyzed().Alarm != "" {
+		run.Analysis.Held = true
+		run.Wish = tracking.Go
+		run.PausedBy = ""
+		run.PausedAt = time.Time{}
+	}
+
+	run.Alarms = slices.Clone(run.Alarms)
+	for i := range run.Alarms {
+		run.Alarms[i].Held = true
+	}
+
+	run.Add(v.Now, "", "run.resumed", "the alarm was overruled"+By(by))
+	return &run
+}
+
+// pausedForAlarm reports whether the run is paused by canary analysis, rather than by an operator or the update policy.
+func (v *View) pausedForAlarm() bool {
+	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
+}
+
+// alarmHolds reports whether a canary alarm forbids further restarts.
+func (v *View) alarmHolds() bool {
+	state := v.Run.Analyzed()
+	if state.Alarm == "" || v.alarmOverruled() {
+		return false
+	}
+
+	// The alarm does not hold if the version being replaced (From) can no longer read a fleet's shared data, because
+	// the members that run it would stay out of service.
+	if v.tooOld(v.Run.From) {
+		return false
+	}
+	if v.Run.Kind == tracking.KindRollback && !v.mayHoldRollback(state) {
+		return false
+	}
+
+	// The alarm does not hold if the release is degraded only in comparison with the last good version. It is then no
+	// worse than the release that it replaces, and a dependency may be at fault.
+	if state.Evidence != nil && state.Evidence.LastGood != "" {
+		return false
+	}
+
+	// Crashes hold a run only if they affect a quarter of the upgraded members, or if so many members have crashed that
+	// the list is full, and their number is unknown.
+	if ofCrashes(state) {
+		crashed := len(state.Degraded)
+		return crashed == maxListed || limits.AlarmOneIn*crashed >= v.countUpgraded(v.Members)
+	}
+	return true
+}
+
+// alarmOverruled reports whether an operator has resumed the run in spite of a canary alarm: the alarm has paused the
+// run before (Held), and that pause has been lifted. Cancelling the paused run does not count.
+func (v *View) alarmOverruled() bool { return overruled(&v.Run) }
+
+// overruled is like View.alarmOverruled, for any run.
+func overruled(r *tracking.Run) bool { return r.Analyzed().Held && r.PausedBy != ByAnalysis }
+
+// holdFinally returns the step that raises the alarm for a failure of member that cannot recover, even if an operator
+// has overruled an earlier alarm. asLeader tells the leader's trial from the snapshot trial.
+func (v *View) holdFinally(member string, asLeader bool, text string) Step {
+	evidence := &tracking.Analysis{
+		Run:     v.Run.Chain(),
+		Member:  member,
+		Version: v.RunVersion(),
+		Verdict: tracking.VerdictDegraded,
+		At:      v.Now,
+		Leader:  asLeader,
+		Final:   true,
+		Text:    text,
+	}
+
+	state := withAccepted(v.Run.Analyzed(), v.alarmOverruled())
+	state.Evidence = evidence
+	state.Alarm = verdictCount{first: evidence}.alarmText()
+	state.AlarmAt = v.Now
+	state.Degraded = []string{member}
+	state.Held = false // so that the alarm pauses the run again
+
+	run := v.Draft()
+	run.Analysis = state
+	run.Add(v.Now, "", "canary.alarm", state.Alarm)
+	return writeRun(run)
+}
+
+// heldBefore reports whether holdFinally has raised the alarm of this run for that trial.
+func (v *View) heldBefore(asLeader bool) bool {
+	evidence := v.Run.Analyzed().Evidence
+	return evidence != nil && evidence.Final && evidence.Leader == asLeader
+}
+
+// holdForAlarm returns the step that pauses the run for a canary alarm. It returns the zero Step if the next turn may
+// be granted.
+func (v *View) holdForAlarm() Step {
+	if !v.alarmHolds() {
+		return Step{}
+	}
+
+	// Held keeps the alarm from pausing the run again after an operator resumes.
+	state := v.Run.Analyzed()
+	state.Held = true
+
+	run := v.Draft()
+	run.Analysis = state
+	run.Wish = tracking.Pause
+	run.PausedBy = ByAnalysis
+	run.PausedAt = v.Now
+	run.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+state.Alarm)
+	return writeRun(run)
+}

@@ -1,0 +1,171 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// endStuckFleetTurn ends the turn of a fleet member if it will not complete, and otherwise returns the zero Step.
+func (v View) endStuckFleetTurn(turn tracking.Turn) Step {
+	switch turn.State {
+	case tracking.Granted, tracking.Claimed, tracking.Prepared:
+		return v.skipStuckMember(turn)
+	case tracking.Restarting, tracking.Rejoining:
+		return v.endStuckRestart(turn)
+	case tracking.Accepted:
+		_, listed := v.MemberOf(turn.Member)
+		overdue := v.Local.InStateFor[turn.Member] >= SkipTimeout
+		if !listed || overdue || v.unreachableInTurn(turn) {
+			return v.dropTurn(turn.Member, "member.abandoned",
+				"was accepted, then stopped reporting; no longer waited for")
+		}
+	}
+	return Step{}
+}
+
+// skipStuckMember returns the step that revokes turn if it will not complete, and otherwise the zero Step. turn belongs
+// to a fleet member that has no permission to restart yet.
+func (v *View) skipStuckMember(turn tracking.Turn) Step {
+	id := turn.Member
+	_, listed := v.MemberOf(id)
+	switch {
+	case !listed || v.unreachableInTurn(turn):
+		return v.dropTurn(id, "member.revoked", "skipped: it does not answer")
+	case v.Reports[id].Presence.Hung && v.mayRevokeStalled():
+		return v.revokeStalledTurn(turn, "it hangs")
+	case v.Run.Fleet.Halted != "":
+		return v.dropTurn(id, "member.revoked", "turn revoked: the fleet is halted")
+	}
+
+	// The remaining reasons apply only after a while. In a large fleet, a member learns of its grant later.
+	patience := SkipTimeout
+	if turn.State == tracking.Granted {
+		patience = v.fleetSkipTimeout()
+	}
+	if v.Local.InStateFor[id] < patience {
+		return Step{}
+	}
+	return v.skipSlowMember(turn)
+}
+
+// skipSlowMember returns the step that revokes turn, which has stayed in one state for a while, or the zero Step if it
+// may go on until it times out.
+func (v *View) skipSlowMember(turn tracking.Turn) Step {
+	id := turn.Member
+	if v.unready(id) {
+		return v.dropTurn(id, "member.revoked", "skipped: it is not ready")
+	}
+
+	// If the availability limits refuse the restart of this serving member, it makes way for a member that is out of
+	// service until its own turn. That turn may restore its service.
+	blockedByLimits := v.restartRefused(turn) && !v.alreadyOutOfService(id)
+	if blockedByLimits && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn) {
+		return v.dropTurn(id, "member.revoked", "turn revoked: a member that is not serving goes first")
+	}
+
+	// The turn has stalled if its member has not claimed it, or has used up half its time without a wait reason.
+	inStateFor := v.Local.InStateFor[id]
+	slowWithoutReason := inStateFor >= turn.Budget/2 && v.waitOf(id) == nil
+	stalled := turn.State == tracking.Granted || slowWithoutReason
+	if stalled && v.mayRevokeStalled() {
+		why := fmt.Sprintf("it has been %s for %s", describeState(turn.State), formatDuration(inStateFor))
+		return v.revokeStalledTurn(turn, why)
+	}
+	return Step{}
+}
+
+// mayRevokeStalled reports whether Run.Stalled has room for the member of another stalled turn. If not, such a turn is
+// left to time out.
+func (v *View) mayRevokeStalled() bool { return len(v.Run.Stalled) < maxListed }
+
+// endStuckRestart ends a fleet member's turn that has its permission to restart, if it will not complete. Otherwise it
+// returns the zero Step.
+func (v *View) endStuckRestart(turn tracking.Turn) Step {
+	if v.Run.Wish == tracking.Cancel && v.Replaceable() {
+		return writeRun(v.Abandon(v.Run.CancelledBy, "no member is serving"))
+	}
+
+	// A rollback may continue without a member that has vanished.
+	if left, lost := v.lostMemberTimeLeft(turn); lost && left == 0 {
+		return v.endLostTurn(turn)
+	}
+
+	// Otherwise such a member has failed once it is evicted, and a live one would have rolled back.
+	_, listed := v.MemberOf(turn.Member)
+	trialTimedOut := v.Local.InStateFor[turn.Member] >= turn.Confirm
+	if !listed && trialTimedOut {
+		text := fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, and was evicted; "+
+			"the release may have crashed it", turn.Member, v.RunVersion())
+		return v.handleFailedTurn(turn, reasons.Vanished, text)
+	}
+	return Step{}
+}
+
+// revokeStalledTurn revokes the turn t, and bars its member from further turns in this run.
+func (v *View) revokeStalledTurn(t tracking.Turn, why string) Step {
+	step := v.dropTurn(t.Member, "member.revoked", "skipped: "+why)
+	step.Run.Stalled = append(slices.Clone(step.Run.Stalled), t.Member)
+	return step
+}
+
+// lostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of turn, which has missed its
+// heartbeats since its restart. ok is false for any other turn.
+func (v *View) lostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
+	rollsBack := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
+	if !v.Fleet || !rollsBack {
+		return 0, false
+	}
+
+	id := turn.Member
+	lost := isRestarting(turn) && !v.Healthy(id) && !v.mayStillRestart(turn)
+	excluded := turn.Budget == 0 // by an operator
+	if !lost || excluded {
+		return 0, false
+	}
+
+	// Only the leader times the absence. Other members estimate it for the status.
+	absentFor := v.Local.AbsentFor[id]
+	if wait := v.waitOf(id); wait != nil && !v.Leads() {
+		absentFor = max(absentFor, v.Now.Sub(wait.Since))
+	}
+
+	// Wait as long as a start may take, but not beyond the turn's timeout. Confirm is the time that the restarted
+	// binary has to become healthy.
+	startLimit := max(turn.Confirm, SkipTimeout)
+	left = min(startLimit-absentFor, v.turnEnds(turn).Sub(v.Now))
+
+	// An evicted member is awaited only until that time to become healthy is up.
+	if _, listed := v.MemberOf(id); !listed {
+		left = min(left, turn.Confirm-v.Local.InStateFor[id])
+	}
+	return max(left, 0), true
+}
+
+// endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. The rollback
+// continues without one such member.
+func (v *View) endLostTurn(turn tracking.Turn) Step {
+	wave := v.wave()
+
+	// wave.Lost is the first member that vanished. Unless it serves again, a second loss counts as a failure, because
+	// the rollback target may be crashing the members.
+	if wave.Lost != "" && wave.Lost != turn.Member {
+		first, listed := v.MemberOf(wave.Lost)
+		if !listed || !v.serves(first) {
+			text := fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, "+
+				"as %s did before; that binary may have crashed them", turn.Member, v.RunVersion(), wave.Lost)
+			return v.handleFailedTurn(turn, reasons.Vanished, text)
+		}
+	}
+
+	step := v.dropTurn(turn.Member, "member.abandoned",
+		"stopped sending heartbeats after its restart; no longer waited for")
+	if v.Run.Kind == tracking.KindRollback {
+		wave.Lost = turn.Member
+		step.Run.Wave = wave
+	}
+	return step
+}

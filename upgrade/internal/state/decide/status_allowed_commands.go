@@ -1,0 +1,59 @@
+package decide
+
+import (
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// Actions returns the commands that an operator can use in the state of r. keepsPrevious is true if a commit would
+// delete a previous binary, and rollbackChanges if a new rollback would change a member's binary.
+func Actions(r *tracking.Run, keepsPrevious, rollbackChanges bool) []string {
+	actions := []string{}
+	cancelling := r.Wish == tracking.Cancel && r.Status != tracking.None
+	if cancelling || r.GoesBack() {
+		return actions
+	}
+
+	paused := r.Wish == tracking.Pause
+	if r.Fleet.Halted != "" && !paused { // a paused run gets its resume below
+		actions = append(actions, "resume")
+	}
+
+	// The command that moves the run on comes first.
+	var mayRollBack, mayCommit bool
+	switch r.Status {
+	case tracking.None:
+		actions = append(actions, "stage")
+		mayRollBack = rollbackChanges
+		mayCommit = keepsPrevious
+	case tracking.Staged:
+		actions = append(actions, "start")
+		mayRollBack = rollbackChanges
+	case tracking.Working:
+		if paused {
+			actions = append(actions, "resume")
+		} else {
+			actions = append(actions, "pause")
+		}
+	case tracking.Failed:
+		if r.Reason != reasons.RecordRestored {
+			actions = append(actions, "retry")
+		}
+		mayRollBack = rollbackChanges
+	case tracking.Finished:
+		undidNothing := r.Kind == tracking.KindRollback && !r.Ended.IsZero() && noTurnGranted(r)
+		mayRollBack = rollbackChanges
+		mayCommit = keepsPrevious && !undidNothing
+	}
+
+	if mayRollBack {
+		actions = append(actions, "rollback")
+	}
+	if mayCommit {
+		actions = append(actions, "commit")
+	}
+	if r.Status != tracking.None {
+		actions = append(actions, "unstage")
+	}
+	return actions
+}

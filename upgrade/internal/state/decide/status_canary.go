@@ -1,0 +1,117 @@
+package decide
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+)
+
+// statusMayShow reports whether the status may show own, the local member's canary result, as the evidence.
+func (v *View) statusMayShow(own *tracking.Analysis) bool {
+	if v.Local.OnTrial || own.Verdict == tracking.VerdictDegraded || own.Verdict == tracking.VerdictFailed {
+		return true
+	}
+	if own.Run != v.Run.Chain() {
+		return false
+	}
+
+	shown := v.Run.Analyzed().Evidence
+	return betterEvidence(own, shown) || shown.Member == v.Self
+}
+
+// StatusAnalysis returns the canary analysis section of the status, or nil if there is no result.
+func (v *View) StatusAnalysis() *api.StatusAnalysis {
+	v = v.WithDueAlarms()
+	shown, resultOf, ok := v.analysisToShow()
+	if !ok {
+		return nil
+	}
+
+	count := v.countVerdicts(resultOf)
+	evidence := v.evidenceToShow(shown, count, resultOf)
+	if evidence == nil {
+		return nil
+	}
+
+	getsNoSecondTurn := func(id string) bool {
+		return v.Run.Status != tracking.Working || v.Finished(id) || v.failure(id) != nil
+	}
+	return &api.StatusAnalysis{
+		Evidence: *evidence,
+		Alarm:    shown.Alarm,
+		Held:     v.pausedForAlarm(),
+		Degraded: count.degraded[:min(len(count.degraded), maxListed)],
+		Deferred: slices.DeleteFunc(slices.Clone(shown.Deferred), getsNoSecondTurn),
+	}
+}
+
+// analysisToShow returns the analysis that the status shows, with the current text of its alarm, and the members'
+// verdicts on its release. ok is false if there is no such analysis.
+func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
+	// inEffect is the canary alarm that is in effect, with an up-to-date text. Its Version is "" if there is none.
+	var inEffect api.Alarm
+	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary { // canary alarms are listed first
+		inEffect = all[0]
+	}
+
+	// Show this run's analysis if it has raised that alarm.
+	ofThisRun := v.Run.Analyzed()
+	if ofThisRun.Alarm != "" && VersionOf(ofThisRun) == inEffect.Version {
+		ofThisRun.Alarm = inEffect.Text
+		return ofThisRun, v.analysisOf, true
+	}
+
+	// While no run is in progress, show the analysis of an earlier run if that one has raised the alarm. Older commands
+	// and the web page read only this section of the status, and would otherwise miss the alarm.
+	if v.Run.Status != tracking.Working {
+		for _, ofEarlierRun := range v.Run.Alarms { // Run.Alarms stores whole analyses
+			if VersionOf(ofEarlierRun) == inEffect.Version {
+				ofEarlierRun.Alarm = inEffect.Text
+				return ofEarlierRun, v.verdictsOn(inEffect.Version), true
+			}
+		}
+	}
+
+	// There is no alarm to show, so show this run's analysis without one, provided that the run has started.
+	if v.Run.Started.IsZero() {
+		return tracking.RunAnalysis{}, nil, false
+	}
+	ofThisRun.Alarm = ""
+	return ofThisRun, v.analysisOf, true
+}
+
+// evidenceToShow returns the one member's result that the status shows for the analysis shown, or nil if there is none.
+func (v *View) evidenceToShow(shown tracking.RunAnalysis, count verdictCount, resultOf verdicts) *tracking.Analysis {
+	// Unless there is an alarm to explain, show the trial that the run is waiting for.
+	if shown.Alarm == "" {
+		if awaited := v.awaitedVerdict(); awaited != nil {
+			return awaited
+		}
+		for _, turn := range v.Run.Turns {
+			if live := v.analysisOf(turn.Member); live != nil && turn.State == tracking.Rejoining {
+				return live
+			}
+		}
+	}
+
+	// If the analysis has stored no result, take the best one that count has found in the members' reports.
+	stored := shown.Evidence
+	if stored == nil {
+		return cmp.Or(count.first, count.failed) // a trial may fail after its run was cancelled
+	}
+
+	// Prefer to show a degraded member, unless the stored result explains why the run has failed.
+	explainsFailure := stored.Verdict == tracking.VerdictFailed && v.Run.Status == tracking.Failed
+	if len(count.degraded) > 0 && stored.Verdict != tracking.VerdictDegraded && !explainsFailure {
+		return count.first // a degraded member's result
+	}
+
+	// The member's report has the time series, and may be newer.
+	if latest := resultOf(stored.Member); latest != nil && latest.Verdict == stored.Verdict {
+		return latest
+	}
+	return stored
+}

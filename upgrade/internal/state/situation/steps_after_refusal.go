@@ -1,0 +1,82 @@
+package situation
+
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// AfterRefusal returns the step to suggest after the server refused the command verb, or the zero Step if the refusal's
+// own remedy is enough. s is the status before the request, and excluded has the values of its --forget flags.
+func AfterRefusal(s api.Status, verb string, refusal *api.Refusal, excluded ...string) Step {
+	switch refusal.Reason {
+	case reasons.NoPrevious, reasons.PreviousChanged, reasons.PreviousIsRunning, reasons.Committed:
+		return afterMissingBinary(&s, refusal, excluded)
+	case reasons.DataNotReadable:
+		return afterUnreadableData(&s, refusal.Member)
+	case reasons.RunInProgress:
+		return afterRunInProgress(&s, verb)
+	case reasons.AlreadyStaged:
+		return step("remove the staged archive", "unstage")
+	case reasons.NotFinished, reasons.NothingToCommit, reasons.NotFailed:
+		return step("check the status", "status")
+	}
+	return Step{}
+}
+
+// afterMissingBinary returns the step after a rollback was refused for lack of a usable previous binary. excluded has
+// the members that the request already left out.
+func afterMissingBinary(s *api.Status, refusal *api.Refusal, excluded []string) Step {
+	rollback := rollbackOf(s)
+
+	// If a single member has refused, the others may be able to roll back without it.
+	leftOut := append([]string{refusal.Member}, excluded...)
+	othersRemain := slices.ContainsFunc(rollback.Members, func(id string) bool { return !slices.Contains(leftOut, id) })
+	if refusal.Member != "" && othersRemain {
+		// Also leave out the members that the status already lists as unable to roll back.
+		leftOut = append(leftOut, rollback.Cannot...)
+		slices.Sort(leftOut)
+		leftOut = slices.Compact(leftOut)
+
+		// RollbackCommand reads its flags from a status, so give it a copy: Cannot supplies the members to exclude, and
+		// Further makes it name the target with --to.
+		draft := *s
+		draft.Rollback = &api.StatusRollback{To: rollback.To, Members: rollback.Members, Cannot: leftOut, Further: true}
+		return step("roll back without "+names(leftOut), RollbackCommand(&draft)...)
+	}
+
+	// A fleet can also roll back from an archive.
+	nobodyHasTarget := rollback.To != "" && len(rollback.Members) == 0
+	if s.Fleet != nil && nobodyHasTarget && refusal.Reason == reasons.NoPrevious {
+		return step("upload the archive of "+rollback.To+", and roll back again", "stage", File)
+	}
+
+	return step("to downgrade anyway, pack the old version with a higher --counter and install it",
+		startCommand(s, File)...)
+}
+
+// afterUnreadableData returns the step after a rollback was refused because its target cannot read the data of member.
+func afterUnreadableData(s *api.Status, member string) Step {
+	if Working(s) && Migration(s) == "" {
+		return step(cancelFirst, "cancel")
+	}
+	if hasCopy(s, member, rollbackOf(s).To) {
+		return step(restoreCopy, restoreCommand(s)...)
+	}
+	return step("stay on this version, or install a newer release", startCommand(s, File)...)
+}
+
+// afterRunInProgress returns the step after the command verb was refused because a run is in progress.
+func afterRunInProgress(s *api.Status, verb string) Step {
+	if verb == "rollback" {
+		if !Working(s) {
+			// The run has started since s was read, so its options are unknown.
+			return step("cancel it and roll back", "rollback", "--now")
+		}
+		if RollbackCancels(s) && Target(s) != "" {
+			return step("cancel it and roll back", RollbackCommand(s)...)
+		}
+	}
+	return step("watch the progress", "status", "--watch")
+}
