@@ -178,45 +178,6 @@ func (m *Monitor) awaitSettings(ctx context.Context, bake journal.Bake) {
 	}
 }
 
-// totalFailure describes how a binary that was accepted unjudged fails on routes that it has never served. It returns
-// "" if it does not, or if that is no reason for a rollback.
-func (m *Monitor) totalFailure(bake journal.Bake) string {
-	why := m.c.Unserved()
-	if why == "" || bake.Observation().Late {
-		return ""
-	}
-
-	run := m.c.LastRun()
-	if !decide.Alarmed(&run, bake.Version) { // most members do well
-		return ""
-	}
-	evidence := run.Analyzed().Evidence
-	if evidence != nil && evidence.LastGood != "" { // that alarm rolls nothing back
-		return ""
-	}
-	return fmt.Sprintf("%s %s on %s", bake.Version, why, m.c.Self)
-}
-
-// rollBackInRun requests a rollback for a total failure during a run without a bake time. Unlike a local rollback, that
-// passes the gates, so the cluster keeps its quorum.
-func (m *Monitor) rollBackInRun(ctx context.Context, bake journal.Bake) {
-	fault := m.totalFailure(bake)
-	prevented := bake.NoRollback != "" || bake.Barred != ""
-	if fault == "" || prevented {
-		return
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, handleTimeout)
-	defer cancel()
-	outcome := m.rollBack(ctx, bake, fault)
-
-	// The request is repeated at every tick, so only a change is logged.
-	if outcome != m.loggedOutcome {
-		m.loggedOutcome = outcome
-		m.c.Log.Warn("this binary fails its first requests", "which", fault, "outcome", outcome)
-	}
-}
-
 // returned reports whether this member has undone a rollback, because the restored binary kept crashing. That alarm
 // lasts until an operator ends it, or next stages, starts or removes a run. run is the current run.
 func returned(bake journal.Bake, run *tracking.Run) bool {

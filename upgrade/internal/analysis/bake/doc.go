@@ -17,7 +17,7 @@
 //     run.
 //
 // check_readiness_loop.go has the loop that checks for failures, countdown.go the remaining time and its end, and
-// roll_back_failed_release.go the decision to roll back.
+// roll_back_failed_release.go the decision to roll back. follow_peer_rollback.go finds another member's local rollback.
 //
 // # The watch
 //
@@ -26,8 +26,9 @@
 // their member. Afterwards they roll back only if a hook vouches for the data; that is stored as a failed bake time, so
 // the other members follow. readable_poll.go polls the Readable hook from the start of a trial.
 //
-// crash_alarm.go reports a panic or a second crash as a degraded verdict, from which the leader raises the alarm. It
-// also requests the rollback of a binary that was accepted unjudged and fails totally, until the run or bake time ends.
+// crash_alarm.go reports a panic or a second crash as a degraded verdict, from which the leader raises the alarm.
+// unjudged_release_fails.go requests the rollback of a binary that was accepted unjudged and fails totally, until the
+// run or bake time ends.
 //
 // # Alarms without a rollback
 //

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -112,71 +111,6 @@ func (m *Monitor) needsArchive(bake journal.Bake) bool {
 
 	previous := m.c.Started.Journal.Now().Target()
 	return previous == nil || previous.OldVersion != required.Version
-}
-
-// findPeerRollback looks for another member that has rolled back locally, and cannot report that itself because its
-// restored binary has an older library version. It returns a description of the rollback, or "".
-func (m *Monitor) findPeerRollback(ctx context.Context, bake journal.Bake) string {
-	if m.c.Peers.Relayed() { // this is a fleet, which binaries with such an old library cannot join
-		return ""
-	}
-
-	// To limit the load, the members take turns at asking. peerChecks counts the rounds.
-	members, err := m.c.Cluster.Members(ctx)
-	m.peerChecks++
-	if err != nil || !m.hasTurnToCheckPeers(members) {
-		return ""
-	}
-
-	// Another version proves a rollback only after the run that installed the release, and before the next run.
-	run := m.c.LastRun()
-	if run.Chain() != bake.Run || run.Status == tracking.Working {
-		return ""
-	}
-
-	answers := m.c.Peers.Ask(ctx, members)
-	for _, member := range members {
-		answer, answered := answers[string(member.ID)]
-		if !answered || answer.Version == bake.Version {
-			continue
-		}
-		if slices.Contains(answer.Features, features.Bake) { // it reports its own rollback
-			continue
-		}
-
-		// The member runs another version. If the run had upgraded it, it has rolled back since.
-		if m.wasUpgraded(ctx, answer.Member, bake) {
-			return fmt.Sprintf("%s rolled back from %s to %s in the bake time",
-				answer.Member, bake.Version, answer.Version)
-		}
-	}
-	return ""
-}
-
-// hasTurnToCheckPeers reports whether this member asks the others in this round. The members take turns, about three
-// at a time, so that the work does not grow with the square of their number.
-func (m *Monitor) hasTurnToCheckPeers(members []cluster.Member) bool {
-	position := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
-	if len(members) < 2 || position < 0 {
-		return false
-	}
-
-	rounds := max(1, len(members)/3)
-	return (m.peerChecks+position)%rounds == 0
-}
-
-// wasUpgraded reports whether the record shows that member has completed its upgrade to the release of bake.
-func (m *Monitor) wasUpgraded(ctx context.Context, member string, bake journal.Bake) bool {
-	view, err := m.c.Observe(ctx)
-	if err != nil {
-		return false
-	}
-
-	last := view.Reports[member].Last
-	if last == nil || last.State != tracking.Done || last.Version != bake.Version {
-		return false
-	}
-	return last.Run == view.Run.ID || last.Run == bake.Run
 }
 
 // rollBack requests a rollback of the release of bake on all members, because of fault. It returns a phrase for the
@@ -289,19 +223,6 @@ func rollbackOptions(view *decide.View, bake journal.Bake, fault, target string)
 		options.Forget = slices.DeleteFunc(slices.Clone(run.Forgotten), view.Healthy)
 	}
 	return options
-}
-
-// blameIfUnserved lists the binary of bake as failed in the journal, if it fails on routes that it has never served.
-func (m *Monitor) blameIfUnserved(bake journal.Bake) {
-	why := m.c.Unserved()
-	if why == "" {
-		return
-	}
-
-	// On error, the release can be installed again without a warning.
-	_ = m.c.Started.Journal.Note(func(j *journal.Journal) {
-		j.Blame(journal.FailedBinary{Program: bake.Program, Version: bake.Version, Why: why})
-	})
 }
 
 // rolledBack reports whether history, the latest run first, has a rollback after the upgrade that began bake.

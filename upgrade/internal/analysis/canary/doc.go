@@ -20,14 +20,16 @@
 //
 // # Files
 //
-//	analyzer.go          sampling the traffic, and the baseline for the next binary
-//	comparison.go        starting, feeding and ending a comparison, and acting on its verdict
-//	verdict.go           the verdict that the member reports
-//	trial_length.go      how long the analysis prolongs a trial
-//	last_good.go         the second comparison, with the last good version
-//	leader_traffic.go    members that lead, or have led
-//	replica_findings.go  findings about the replicated log
-//	unfit_to_serve.go    whether requests fail or hang, which a restart needs to know
-//	resource_usage.go    sampling the resource usage
-//	timeline.go          recent request counts, for display
+//	analyzer.go                  sampling the traffic
+//	baseline_for_next_binary.go  the baseline for the next binary
+//	comparison.go                starting, feeding and ending a comparison, and acting on its verdict
+//	verdict.go                   the verdict that the member reports
+//	log_worst_route.go           logging the route that regressed most
+//	trial_length.go              how long the analysis prolongs a trial
+//	last_good.go                 the second comparison, with the last good version
+//	leader_traffic.go            members that lead, or have led
+//	replica_findings.go          findings about the replicated log
+//	unfit_to_serve.go            whether requests fail or hang, which a restart needs to know
+//	resource_usage.go            sampling the resource usage
+//	timeline.go                  recent request counts, for display
 package canary

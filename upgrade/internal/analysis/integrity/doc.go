@@ -29,7 +29,7 @@
 //
 // monitor.go connects the checks to the control loop and the other members. rejected_entries.go has the check of
 // rejected entries that runs each second, compare_checksums.go the comparison, and checksum_hook.go the call of the
-// hook. damaged_replica.go has the file, damage_recovery.go the next binary's check of it, and
-// snapshot_refusal_and_trial.go the refusal and the trial of snapshots. compare_after_rollback.go has the comparison
-// after a rollback, and replay.go its part for applications without a checksum.
+// hook. damaged_replica.go has the file, damage_recovery.go the next binary's check of it, refuse_snapshots.go the
+// refusal of snapshots, and snapshot_trial.go their trial. compare_after_rollback.go has the comparison after a
+// rollback, and replay.go its part for applications without a checksum.
 package integrity

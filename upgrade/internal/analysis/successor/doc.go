@@ -13,9 +13,10 @@
 //   - A binary may crash at the moment when it wins an election, and can then write nothing. The journal therefore
 //     records in advance whether a crash would count as a leader's.
 //
-// monitor.go connects the trial to the control loop, leader_trial.go has its state, and verdict.go its verdict. poll.go
-// polls for the leader, and stepdown.go gives leadership back after a failure. baseline.go sends and receives the old
-// leader's traffic. term.go covers the warm-up and the followers, and early_election.go a member that is elected during
-// its own turn. leader_watch.go judges a leader while the versions differ and after a rollback. yield_if_damaged.go
-// makes a damaged leader step down, and transfer_at_shutdown.go one that is shutting down.
+// monitor.go connects the trial to the control loop, leader_trial.go has its state, and verdict.go its verdict, which
+// report_result.go reports. poll.go polls for the leader, and stepdown.go gives leadership back after a failure.
+// baseline.go sends and receives the old leader's traffic. term.go covers the warm-up and the followers, and
+// early_election.go a member that is elected during its own turn. leader_watch.go judges a leader while the versions
+// differ and after a rollback. yield_if_damaged.go makes a damaged leader step down, and transfer_at_shutdown.go one
+// that is shutting down.
 package successor

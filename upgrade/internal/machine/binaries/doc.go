@@ -5,6 +5,7 @@
 //	call_replacer.go           prepare, install, restore and discard, through the Replacer
 //	place_probe_copy.go        placing the new binary next to the running one, for its probe
 //	which_versions_to_keep.go  which old binaries are kept, and when they are deleted
+//	select_rollback_target.go  making a kept binary the previous one
 //	manual_install.go          detecting a manually installed binary
 //	binaries.go                the lock on the running file; leftovers of a crash
 //

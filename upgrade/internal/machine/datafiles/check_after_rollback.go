@@ -2,12 +2,7 @@ package datafiles
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -257,125 +252,37 @@ func (s *Set) restoreAfterTrial(l layout, k keptCopy, unreadable error) (note, e
 	return state, nil
 }
 
-// A verdict is the result of checking whether this version can use the data.
-type verdict struct {
-	same                    bool  // the data equals the copy; the targets of links are not compared
-	checked                 bool  // Check has accepted the data
-	sameFormat, otherFormat bool  // how the data's Format compares with the copy's, if known
-	bad                     error // why the data cannot be read; wraps ErrUnreadable
-}
-
-// judge determines whether this version can read the closed data, using the application's hooks and the copy at the
-// given path, which may be "". An error means that the check itself failed, and implies nothing about the data.
-func (s *Set) judge(l layout, copy string) (verdict, error) {
-	if copy == "" {
-		if !exists(l.path) {
-			return verdict{}, nil // there is nothing to read, and no copy shows that there should be
-		}
-		return s.askCheckHook(l, verdict{})
+// judgeRollback checks that this version, as the target of a rollback, may open the data, and returns the state to
+// store, which tells the operator whether the data is unchanged, readable or unchecked.
+func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
+	latest, _ := l.latest(s.Version)
+	if n.Outcome.For == s.Version && n.Outcome.Run == start.Run {
+		// An earlier start has checked the data, and may have written to it since.
+		return n, nil
 	}
 
-	result := verdict{same: l.same(l.path, copy)}
-	sharesFiles := len(l.outwardLinks(copy)) > 0 // both link to files that were not copied, and may have changed
+	result, err := s.judge(l, latest.path)
+	if err != nil {
+		return n, fmt.Errorf("the data in %s: %w", l.path, err)
+	}
+
+	var report outcome
 	switch {
-	case result.same && !sharesFiles:
-		return result, nil
-	case !exists(l.path):
-		return verdict{bad: fmt.Errorf("%w: they are missing", ErrUnreadable)}, nil
-	case l.measure(l.path).size == 0 && l.measure(copy).size > 0:
-		return verdict{bad: fmt.Errorf("%w: they are empty", ErrUnreadable)}, nil
-	}
-
-	result, err := s.askCheckHook(l, result)
-	if err != nil || result.bad != nil {
-		return result, err
-	}
-
-	result = s.askFormatHook(l, copy, result)
-	if sharesFiles { // an equal format then proves nothing
-		result.sameFormat = false
-	}
-	return result, nil
-}
-
-// askCheckHook returns result with the answer of the application's Check hook, if it has one, about the data. An error
-// means that the hook itself has failed.
-func (s *Set) askCheckHook(l layout, result verdict) (verdict, error) {
-	if s.Check == nil {
-		return result, nil
-	}
-
-	err := s.Check(l.Path)
-	switch {
-	case err == nil:
-		result.checked = true
-	case errors.Is(err, ErrUnreadable):
-		result.bad = err
-	case errors.Is(err, fs.ErrNotExist): // one of the data's files is missing
-		result.bad = fmt.Errorf("%w: %w", ErrUnreadable, err)
+	case result.bad != nil:
+		return note{}, result.bad
+	case result.same:
+		report = l.unchanged(s.Version, l.path, result)
+	case result.checked || result.sameFormat:
+		report = checked(s.Version, start.UpgradedFrom)
 	default:
-		return result, fmt.Errorf("check them: %w", err)
-	}
-	return result, nil
-}
-
-// askFormatHook returns result with how the formats of the data and of the copy at the given path compare, if the
-// application has a Format hook. Another format makes the data unreadable, unless Check has accepted it.
-func (s *Set) askFormatHook(l layout, copy string, result verdict) verdict {
-	if s.Format == nil {
-		return result
-	}
-	if result.same {
-		return result // equal files have nothing to compare
-	}
-
-	copyFormat, dataFormat, err := s.formats(l, copy)
-	switch {
-	case err != nil: // the format then counts as unknown
-		s.Logger.Warn("cannot determine the format of the data", "error", err)
-	case dataFormat == copyFormat:
-		result.sameFormat = true
-	case result.checked:
-		result.otherFormat = true
-	default:
-		result.bad = fmt.Errorf("%w: they have format %s, but this version left them in format %s",
-			ErrUnreadable, dataFormat, copyFormat)
-	}
-	return result
-}
-
-// formats returns the data format that the application's Format hook reports for the copy (then) and for the current
-// data (now). A difference means that the data was migrated since the copy was made.
-func (s *Set) formats(l layout, copy string) (then, now string, err error) {
-	l.preservingTimes(copy, func() { then, err = s.Format(copy) })
-	if err == nil {
-		now, err = s.Format(l.Path)
-	}
-	return then, now, err
-}
-
-// looksLikeRaft reports whether any file of the data is named like a raft store. Restoring such data would lose
-// acknowledged raft state. A cluster member may also have purely local data, which is restored after a trial as usual.
-func (l layout) looksLikeRaft() bool {
-	found := false
-	_ = l.walk(l.path, func(rest string, _ fs.FileInfo) error {
-		if isRaftName(filepath.Base(l.path + rest)) {
-			found = true
+		// Date the copy first, so that the outcome has its permanent path.
+		dated, err := l.addDate(latest)
+		if err != nil {
+			return note{}, err
 		}
-		return nil
-	})
-	return found
-}
-
-// isRaftName reports whether a file name is typical of a raft store.
-func isRaftName(name string) bool {
-	if isEtcdLog, _ := filepath.Match("????????????????-????????????????.wal", name); isEtcdLog {
-		return true
+		report = l.unchecked(s.Version, start.UpgradedFrom, dated)
+		report.By = start.UpgradedFrom
 	}
-
-	notLetter := func(r rune) bool { return r < 'a' || r > 'z' }
-	words := strings.FieldsFunc(strings.ToLower(name), notLetter)
-	return slices.ContainsFunc(words, func(word string) bool {
-		return strings.HasPrefix(word, "raft") || word == "snapshots"
-	})
+	report.Run = start.Run
+	return note{Outcome: report}, nil
 }

@@ -1,13 +1,10 @@
 package datafiles
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -28,61 +25,6 @@ func (l layout) untouched(u undo) bool {
 	m := l.measure(l.path)
 	return m.written.Equal(u.Written) && m.size == u.Size
 }
-
-// Readable returns an error if the Format hook shows that the earlier version could not read the open data. It returns
-// nil if the hook is missing or blocks; StillReadable checks again once the data is closed.
-func (s *Set) Readable(ctx context.Context, version string) error {
-	// Every return stores, for Vouches, whether this call has compared the formats of the data and a copy.
-	compared := false
-	defer func() { s.compared.Store(compared) }()
-
-	if s.Format == nil {
-		return nil
-	}
-
-	err := s.formatCalls.Call(ctx, cutoff.FormatOfOpenData, func(context.Context) error {
-		return s.StillReadable(version)
-	})
-	switch {
-	case errors.Is(err, cutoff.ErrEarlierCall):
-		return nil // an earlier call of the hook is still blocked
-	case errors.Is(err, cutoff.ErrAbandoned) && ctx.Err() != nil:
-		return context.Cause(ctx)
-	case errors.Is(err, cutoff.ErrAbandoned):
-		s.Logger.Warn("Format does not answer while the data are open, retrying after they are closed", "error", err)
-		return nil
-	}
-
-	// The hook has answered, so the formats were compared if there is a copy. The deferred call stores that.
-	_, compared = s.CopyFor(version)
-	return err
-}
-
-// ReadableAfterStop is like StillReadable, for a rollback that has just closed the data. It abandons a Format hook that
-// takes longer than limit.
-func (s *Set) ReadableAfterStop(ctx context.Context, version string, limit time.Duration) error {
-	return s.formatCalls.CallWithin(ctx, cutoff.FormatInRollback, limit, func(context.Context) error {
-		return s.StillReadable(version)
-	})
-}
-
-// StillReadable returns an error if the Format hook fails, or finds that the data and the copy for version differ in
-// format, so that version could not read the data after a rollback. It has no time limit, so the data should be closed.
-func (s *Set) StillReadable(version string) error {
-	l := s.layout()
-	k, found := l.latest(version)
-	if s.Format == nil || !found {
-		return nil
-	}
-	then, now, err := s.formats(l, k.path)
-	if err == nil && now != then {
-		err = fmt.Errorf("the data now have format %s, and all writes since the copy %s would be lost", now, k.path)
-	}
-	return err
-}
-
-// ErrReplicated is returned for an attempt to restore the data of a raft member.
-var ErrReplicated = errors.New("its data are replicated, and this member would lose acknowledged raft state")
 
 // source returns the data to restore in a rollback to the version to. If the last restore replaced that version's data,
 // this is the data that it set aside. Otherwise it is that version's latest copy.

@@ -101,7 +101,8 @@
 //	                               record_outage.go and fleet_database_unreached.go
 //	restore_previous.go            restoring and starting the previous binary
 //	no_way_back_call.go            forbidding a rollback, with no_way_back_barrier.go
-//	crashes_after_acceptance.go    counting crashes and rolling back in the observation; see package bake
+//	crashes_after_acceptance.go    counting crashes in the observation; see package bake
+//	roll_back_after_acceptance.go  rolling back in the observation, and undoing that
 //	crash_in_apply.go              starting the prepared binary, if the last voter crashes on a log entry
 //	prolong_or_reject.go           the interface for package canary
 //	crash_relapse.go               distinguishing an exec from a crash; crashes of the previous binary after a rollback
@@ -109,6 +110,7 @@
 //	stop_requested.go              requested stops, and those that count as failures
 //	check_version_capabilities.go  version and capabilities
 //	stop_for_rollback.go           Drain, Stop and exec for a rollback
+//	hand_over_standby.go           yielding to the old process of a hand-over
 //	out_of_descriptors.go          the rollback of a process that has no free descriptor
 //	probe_binary.go                asking a new binary for its version, and answering
 //	watchdog*.go                   the server's end of the link to its watchdog

@@ -136,14 +136,6 @@ type Cut struct {
 	Text string `json:"text"`
 }
 
-// A FailedBinary is a binary that failed and was rolled back on this machine.
-type FailedBinary struct {
-	Program archive.Digest `json:"program"`
-	Version string         `json:"version"`
-	Why     string         `json:"why"`
-	Cause   Cause          `json:"cause,omitempty"`
-}
-
 // A rollbackNotice describes a local rollback to the application in the restored binary.
 type rollbackNotice struct {
 	To   string `json:"to"`   // the restored version
@@ -151,44 +143,9 @@ type rollbackNotice struct {
 	Why  string `json:"why"`
 }
 
-// maxFailed limits the length of Journal.Failed.
-const maxFailed = 8
-
-// A RollbackTarget records that the running binary New can be rolled back to the previous binary Old.
-type RollbackTarget struct {
-	Run        string         `json:"run"` // the run that installed New; if runs continued one another, the first
-	Old        archive.Digest `json:"old"` // the previous binary
-	New        archive.Digest `json:"new"`
-	OldVersion string         `json:"old_version"`
-	NewVersion string         `json:"new_version"`
-	Shut       bool           `json:"shut,omitempty"` // New has declared that Old cannot read its data
-}
-
 // Binaries returns the digests and file stamps of the old and new binaries.
 func (j Journal) Binaries() swap.Pair {
 	return swap.Pair{Old: j.Old, New: j.New, OldFile: j.OldFile, NewFile: j.NewFile}
-}
-
-// Target returns the current rollback target, or nil if the journal has none. Once a turn's new binary runs, that is
-// the binary it replaced; otherwise it is the target stored earlier.
-//
-//go:noinline
-func (j Journal) Target() *RollbackTarget {
-	if j.Phase != PhaseRunning {
-		return j.Kept
-	}
-	if j.Old == "" || j.Old == j.New {
-		return nil
-	}
-
-	return &RollbackTarget{
-		Run:        cmp.Or(j.Origin, j.Run),
-		Old:        j.Old,
-		New:        j.New,
-		OldVersion: j.OldVersion,
-		NewVersion: j.NewVersion,
-		Shut:       j.Migrated(),
-	}
 }
 
 // ForRun returns the journal for a newly seen run: the last turn is closed, and planned is recorded as the running
@@ -280,13 +237,6 @@ func (j Journal) Closed() Journal {
 	return closed
 }
 
-// WithoutTarget returns a copy of j without the current turn and without a rollback target.
-func (j Journal) WithoutTarget() Journal {
-	closed := j.Closed()
-	closed.Kept = nil
-	return closed
-}
-
 // Idle reports whether no turn or trial is in progress.
 func (j Journal) Idle() bool {
 	accepted := j.Phase == PhaseRunning && j.Confirmed
@@ -298,15 +248,6 @@ func (j Journal) Idle() bool {
 func (j Journal) TrialCanFail() bool {
 	alreadyFailed := j.Why != ""
 	return !j.Confirmed && !alreadyFailed && j.TrialReversible()
-}
-
-// WithTarget returns a copy of the idle journal j with the given rollback target.
-func (j Journal) WithTarget(target *RollbackTarget) Journal {
-	if j.Phase == PhaseRunning {
-		j = j.Closed() // the old binary of the finished turn would otherwise remain the target
-	}
-	j.Kept = target
-	return j
 }
 
 // RolledBack returns the journal after a local rollback has restored the binary j.Old in place of the failed j.New.
@@ -343,23 +284,6 @@ func (j Journal) RolledBack(kept bool) Journal {
 		next.Blame(FailedBinary{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
 	}
 	return next
-}
-
-// Blame adds failed to the bounded list of binaries that have failed on this machine, which the pre-upgrade checks
-// refuse to install again.
-func (j *Journal) Blame(failed FailedBinary) {
-	others := j.failedExcept(failed.Program)
-	j.Failed = append(lastN(others, maxFailed-1), failed)
-}
-
-// failedExcept returns a copy of j.Failed without the entry for binary.
-func (j *Journal) failedExcept(binary archive.Digest) []FailedBinary {
-	return slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == binary })
-}
-
-// lastN returns the last n elements of list, or all of them if it is shorter.
-func lastN[T any](list []T, n int) []T {
-	return list[max(0, len(list)-n):]
 }
 
 // IsRollback reports whether a rollback installed New, from a kept binary or from its archive.

@@ -6,14 +6,11 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
 // Restartable repeats the checks that the server can start again, just before it is stopped. It returns nil or an
@@ -40,33 +37,6 @@ func (p Machine) nextStart(ctx context.Context) finding {
 		return p.askStartable(ctx)
 	}
 	return p.keepsPrivileges()
-}
-
-// keepsPrivileges stands in for a missing Startable hook. It warns if the new binary would inherit the privileges of
-// this process, and some were dropped since its start.
-func (p Machine) keepsPrivileges() finding {
-	dropped := ""
-	inheritsPrivileges := p.Method.InPlace || p.Method.Overlaps // otherwise the supervisor restarts the server
-	if p.Privileges != nil && inheritsPrivileges {
-		dropped = droppedPrivileges(p.Privileges, startup.CurrentPrivileges())
-	}
-	if dropped == "" {
-		return notRun("the server has no Startable hook to check whether its settings would load")
-	}
-
-	then := "The supervisor then has to start the server again, with the privileges of its first start."
-	switch {
-	case p.Method.Overlaps:
-		then = "This process then keeps serving."
-	case p.Method.Alone != nil && p.Method.Alone():
-		then = "Nothing would restart the server then: you would have to start it manually."
-	}
-
-	f := fails("The server has dropped privileges since its start, and the new binary starts without them.", dropped,
-		"If a start needs those privileges, to read a key for example, the new binary fails, "+
-			"and so would the old one. "+then+" Continue only if a start works without them.", "")
-	f.Warns = true
-	return f
 }
 
 // askStartable calls the Startable hook, and returns the result of the check.
@@ -113,28 +83,6 @@ func (p Machine) nextStartOverdue(seen string) finding {
 		"Check what its Startable hook waits for: the next start may wait for the same.", "")
 	f.Warns = p.rollsBack()
 	return f
-}
-
-// droppedPrivileges describes how the process's privileges differ between was and now. It returns "" if they do not.
-func droppedPrivileges(was, now *startup.Privileges) string {
-	var changes []string
-	if was.UID != now.UID || was.GID != now.GID {
-		changes = append(changes, fmt.Sprintf("started as %s:%s, runs as %s:%s",
-			sysinfo.UserName(was.UID), sysinfo.GroupName(was.GID), sysinfo.UserName(now.UID), sysinfo.GroupName(now.GID)))
-	}
-
-	left := slices.DeleteFunc(slices.Clone(was.Groups), func(gid int) bool { return slices.Contains(now.Groups, gid) })
-	if len(left) > 0 {
-		changes = append(changes, fmt.Sprintf("has left the groups %v", left))
-	}
-
-	if was.Bounding != now.Bounding || was.Ambient != now.Ambient {
-		changes = append(changes, "has dropped capabilities that an exec does not restore")
-	}
-	if was.Seccomp != now.Seccomp {
-		changes = append(changes, "has installed a seccomp filter")
-	}
-	return strings.Join(changes, "; ")
 }
 
 // restartEffects checks whether the restart method warns of side effects, and collects its advice for each.

@@ -35,6 +35,8 @@
 // # Files
 //
 // Start reading at [Look], then [Plan.Do], which has the steps. binary_on_trial.go and choose_kept_binary.go decide for
-// each kind of binary whether it can be replaced, and change the files. restore_data.go restores the copy of the data.
-// find_kill_restart_server_linux.go finds and controls processes.
+// each kind of binary whether it can be replaced. The former and replace_accepted_binary.go change the files.
+// restore_data.go restores the copy of the data. find_kill_restart_server_linux.go finds and controls processes,
+// freeze_server.go suspends the server meanwhile, detect_supervisor_linux.go determines what will restart it, and
+// drop_root_linux.go switches to its user.
 package putback

@@ -2,7 +2,6 @@ package putback
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,7 +20,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/privilege"
 	"github.com/leaderlast/leaderlast/internal/procstat"
 	"github.com/leaderlast/leaderlast/internal/startup"
-	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -156,114 +154,6 @@ func servingPID(path string, g *journal.Guard, by int) int {
 	return 0
 }
 
-// starter determines what will start the previous binary once p is dead. It also returns the supervisor's name, or the
-// PID of the watchdog or standby process.
-func (p *process) starter(j journal.Journal) (who Starter, name string, by int) {
-	// The old process of a hand-over stands by until its successor p is confirmed. The environment of p names that
-	// process by PID and boot ID, which must match the parent of p and the journal.
-	parent := p.parent()
-	waitingPID, boot, _ := strings.Cut(p.getenv(guard.WaitsEnv), ":")
-	handOverPending := j.Waits != "" && !j.Confirmed
-	if handOverPending && boot == j.Waits && waitingPID == strconv.Itoa(parent) {
-		if standby := p.standby(parent); standby != 0 {
-			return Parent, "", standby
-		}
-	}
-
-	// The watchdog of a trial is named in the environment, and that of an observation in the journal.
-	if watchdog, ok := p.linkedWatchdog(); ok && p.isParentOf(watchdog) {
-		return Watchdog, "", watchdog
-	}
-	if watchdog := j.Bake.WatchdogPID; j.Bake.Active() && watchdog != 0 && p.isParentOf(watchdog) {
-		return Watchdog, "", watchdog
-	}
-
-	if name := p.supervisor(); name != "" {
-		return Supervisor, name, 0
-	}
-	return Command, "", 0
-}
-
-// linkedWatchdog returns the PID of the watchdog that the environment of p names, unless it watches another process.
-func (p *process) linkedWatchdog() (pid int, ok bool) {
-	link := strings.Split(p.getenv(guard.WatchdogEnv), ":") // the descriptor, the watchdog's PID and the server's
-	if len(link) != 3 || link[2] != strconv.Itoa(p.pid) {
-		return 0, false
-	}
-	pid, err := strconv.Atoi(link[1])
-	return pid, err == nil
-}
-
-// isParentOf reports whether the process pid is a running child of p.
-func (p *process) isParentOf(pid int) bool {
-	child := process{pid: pid}
-	return child.parent() == p.pid
-}
-
-// standby returns the PID of the old process that handed over to p, or 0 if it has exited. That is parent, unless both
-// are children of systemd.
-func (p *process) standby(parent int) int {
-	var passed struct {
-		Elder int `json:"elder"`
-	}
-	if json.Unmarshal([]byte(p.getenv(socketsEnv)), &passed) != nil || passed.Elder == 0 {
-		return parent
-	}
-	if unix.Kill(passed.Elder, 0) == unix.ESRCH {
-		return 0
-	}
-	return passed.Elder
-}
-
-// supervisor returns the name of the supervisor that would restart p, or "" if none is detected.
-func (p *process) supervisor() string {
-	if name, _, _ := supervisor.Of(p.pid); supervisor.Restarts(name) {
-		return name
-	}
-	return p.supervisorByEnv(supervisor.Detached(p.pid))
-}
-
-// supervisorByEnv returns the supervisor that the environment of p indicates, or "". typed is set if p was started from
-// a prompt, and orphan if its parent has exited.
-func (p *process) supervisorByEnv(typed, orphan bool) string {
-	if typed {
-		return "" // p has merely inherited the variables
-	}
-
-	if p.getenv("INVOCATION_ID") != "" || p.getenv("NOTIFY_SOCKET") != "" {
-		if unit := p.systemService(); unit != "" {
-			return "systemd (" + unit + ")"
-		}
-	}
-
-	switch {
-	case orphan:
-		return "" // the variables are merely inherited too; only systemd, above, tracks orphans
-	case p.getenv("KUBERNETES_SERVICE_HOST") != "":
-		return "Kubernetes"
-	case p.getenv("SUPERVISOR_ENABLED") != "":
-		return "supervisord"
-	}
-	return ""
-}
-
-// systemService returns the innermost systemd service in the cgroup paths of p, or "". A user's service manager
-// (user@UID.service) does not count.
-func (p *process) systemService() string {
-	groups, _ := os.ReadFile(proc(p.pid, "cgroup"))
-	for line := range strings.Lines(string(groups)) {
-		for _, part := range slices.Backward(strings.Split(strings.TrimSpace(line), "/")) {
-			if strings.HasPrefix(part, "user@") {
-				break
-			}
-			if strings.HasSuffix(part, ".service") {
-				return part
-			}
-		}
-	}
-	return ""
-}
-
 func (p *process) close() {
 	if p.fd >= 0 {
 		unix.Close(p.fd)
@@ -271,78 +161,6 @@ func (p *process) close() {
 	for _, f := range p.output {
 		if f != nil {
 			f.Close()
-		}
-	}
-}
-
-// switchUser drops root privileges to those of the server p, so that written files and started processes belong to the
-// server's user. If p is nil, it uses the owner of the journal file. It does nothing unless this process is root.
-// The saved user ID stays root for [Plan.asRoot]; an exec discards it.
-func switchUser(p *process, journal string) error {
-	if os.Geteuid() != 0 {
-		return nil
-	}
-
-	uid, gid, groups, err := serverUser(p, journal)
-	if err != nil {
-		return err
-	}
-	if uid == 0 {
-		return nil
-	}
-
-	err = privilege.CheckCalls("changing the user", unix.SYS_SETGID, unix.SYS_SETGROUPS, unix.SYS_SETRESUID)
-	if err != nil {
-		return fmt.Errorf("%w; run the command as %s, or outside the service", err, sysinfo.UserName(uid))
-	}
-
-	// The user comes last, because changing groups needs root.
-	if err := syscall.Setgroups(groups); err != nil {
-		return os.NewSyscallError("setgroups", err)
-	}
-	if err := syscall.Setgid(gid); err != nil {
-		return os.NewSyscallError("setgid", err)
-	}
-	return os.NewSyscallError("setresuid", syscall.Setresuid(uid, uid, 0))
-}
-
-// serverUser returns the effective user and the groups of the server p or, if p is nil, the owner of the file journal.
-func serverUser(p *process, journal string) (uid, gid int, groups []int, err error) {
-	if p == nil {
-		info, err := os.Stat(journal)
-		if err != nil {
-			return 0, 0, nil, err
-		}
-		uid, gid, _ = sysinfo.FileOwner(info)
-		return uid, gid, []int{gid}, nil
-	}
-
-	// Each field lists the real ID first, and then the effective one.
-	uids := p.ids("Uid")
-	gids := p.ids("Gid")
-	if len(uids) < 2 || len(gids) < 2 {
-		return 0, 0, nil, fmt.Errorf("the user of process %d is not known: %w", p.pid, fs.ErrInvalid)
-	}
-	return uids[1], gids[1], p.ids("Groups"), nil
-}
-
-// seesAll reports whether this process is root, and may inspect those of other users. In a container it often may not.
-func seesAll() bool {
-	return os.Geteuid() == 0 && slices.Contains((&process{pid: os.Getpid()}).capabilities("CapEff"), unix.CAP_SYS_PTRACE)
-}
-
-// asRoot suspends switchUser until undo is called, because /proc may deny the server's own user access to the server.
-func (p *Plan) asRoot() (undo func()) {
-	user := os.Geteuid()
-	if !p.root || user == 0 {
-		return func() {}
-	}
-	if syscall.Seteuid(0) != nil {
-		return func() {}
-	}
-	return func() {
-		if err := syscall.Seteuid(user); err != nil {
-			panic(err) // the server must never be started as root
 		}
 	}
 }

@@ -52,7 +52,9 @@
 //
 // # Files
 //
-// Start reading at [Executable], then prepare.go and rename_into_place.go. copy_with_capabilities.go writes the new
-// file and sets its capabilities, and owner_and_xattrs.go sets its owner and mode. restore.go and previous.go roll
-// back, undo_rollback.go undoes a rollback, and versioned_files.go keeps binaries under versioned names.
+// Start reading at [Executable], then prepare.go and rename_into_place.go, with verify_before_rename.go.
+// copy_with_capabilities.go writes the new file and sets its capabilities, and owner_and_xattrs.go sets its owner and
+// mode. discard_interrupted_install.go and remove_temporary_files.go clean up. restore.go, prepare_rollback.go and
+// previous.go roll back, undo_rollback.go undoes a rollback, and versioned_files.go keeps binaries under versioned
+// names.
 package swap

@@ -94,6 +94,7 @@
 //
 // Start reading at [Start], with which a server starts its watchdog, and at entry_unix.go, where that process takes
 // over. detect_exit_unix.go has the event loop, and restart_or_roll_back_unix.go, retry_unclear_exit_unix.go and
-// after_acceptance_unix.go the actions. signals_unix.go decides whether a stop was requested, sockets_unix.go holds the
-// sockets, and pidfile_unix.go allows for the server's PID file. The server's end of the link is in package guard.
+// after_acceptance_unix.go the actions. describe_exit_unix.go words the reason. signals_unix.go decides whether a stop
+// was requested, sockets_unix.go holds the sockets, and pidfile_unix.go allows for the server's PID file. The server's
+// end of the link is in package guard.
 package watchdog

@@ -4,7 +4,6 @@ package watchdog
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -25,7 +24,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // WatchEnv makes a process run as a watchdog: "<descriptor>:<server's pid>".
@@ -315,42 +313,6 @@ func runsFrom(path string) bool {
 		return err == nil && os.SameFile(this, that)
 	})
 }
-
-// exitFailure returns the reason for a rollback after the server has died, according to how far it had got.
-func (w *watchdog) exitFailure(exitStatus unix.WaitStatus) journal.Failure {
-	how := ""
-	if text := exitText(exitStatus); text != "" {
-		how = " (" + text + ")"
-	}
-	switch {
-	case w.Restart:
-		return journal.CauseOther.Failure("died during its restart%s", how)
-	case w.booted:
-		return journal.CauseDied.Failure("died before it was confirmed%s", how)
-	case w.execed:
-		return journal.CauseDied.Failure("died before it became ready%s", how)
-	}
-	return journal.CauseOther.Failure("was installed when the previous process died%s, and was not started", how)
-}
-
-// describeExit describes the dead server's exit status for a message.
-func (w *watchdog) describeExit() string {
-	return cmp.Or(exitText(w.exitStatus), "its exit status is unknown")
-}
-
-// exitText describes a wait status for a message. It returns "" if the status is unknown.
-func exitText(s unix.WaitStatus) string {
-	switch {
-	case s.Signaled():
-		return "signal: " + s.Signal().String()
-	case s == unknownStatus:
-		return ""
-	}
-	return fmt.Sprintf("exit status %d", s.ExitStatus())
-}
-
-// unknownStatus is a wait status that no process can have.
-const unknownStatus = ^unix.WaitStatus(0)
 
 // logError logs err and returns the exit status 1.
 func (w *watchdog) logError(err error) int {

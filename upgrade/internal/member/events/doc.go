@@ -1,11 +1,12 @@
 // Package events notifies the application of events in the cluster. The result of a run goes to the Ended hook, and
 // everything else to Notify. Package notify provides a webhook for each.
 //
-//	messages.go      the notifications for a run
-//	outbox.go        the key in the record that holds undelivered notifications
-//	notifier.go      filling and emptying the outbox; retries
-//	notices.go       notifications about the feed, the bake time, damage and the fleet, which bypass the outbox
-//	installation.go  the name of the sender
+//	messages.go           the notifications for a run
+//	outbox.go             the key in the record that holds undelivered notifications
+//	notifier.go           filling the outbox
+//	deliver_and_retry.go  emptying the outbox; retries
+//	notices.go            notifications about the feed, the bake time, damage and the fleet, which bypass the outbox
+//	installation.go       the name of the sender
 //
 // # Rules
 //

@@ -8,7 +8,8 @@
 //	certificate*.go                      when their TLS certificates expire
 //	nudge.go                             making them reread the record
 //	isolation.go                         why this member cannot read the record
-//	fetch_archive.go                     downloading an archive: choice of source, resuming, backoff
+//	fetch_archive.go                     downloading an archive, and resuming
+//	choose_archive_source.go             which member to ask for it; backoff
 //	archive_stream.go                    one request for an archive, and detecting that it has stalled
 //	ask_feed.go                          requests for automatic updates
 //	ask_end_bake_time.go                 ending the bake time

@@ -3,17 +3,18 @@
 // control loop writes nothing, except for a trial that has outlived its run. A cluster may therefore still have members
 // without this library.
 //
-//	update.go              Update, the compare-and-swap loop of all requests; logging the transcript
-//	write_conflicts.go     rereading and backing off when many turns write one value
-//	reader.go              the loop's cache of the record
-//	await.go               waiting for a change, and polling in a large cluster
-//	members.go             the list of members, including those that a run excludes
-//	report.go              this member's report; detecting duplicate IDs
-//	freeze_plan.go         the plan of a run
-//	history.go             the results of past runs
-//	fleet_lost_commits.go  detecting lost commits; one cache for all requests
-//	in_memory.go           an in-memory record, for a member that catches up
-//	timeout.go             the time limit on the store during a trial
+//	update.go               Update, the compare-and-swap loop of all requests; logging the transcript
+//	write_conflicts.go      rereading and backing off when many turns write one value
+//	reader.go               the loop's cache of the record
+//	await.go                waiting for a change, and polling in a large cluster
+//	members.go              the list of members, including those that a run excludes
+//	report.go               this member's report
+//	duplicate_member_id.go  detecting duplicate IDs
+//	freeze_plan.go          the plan of a run
+//	history.go              the results of past runs
+//	fleet_lost_commits.go   detecting lost commits; one cache for all requests
+//	in_memory.go            an in-memory record, for a member that catches up
+//	timeout.go              the time limit on the store during a trial
 //
 // # Writing
 //

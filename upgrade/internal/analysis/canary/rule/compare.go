@@ -4,7 +4,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -199,70 +198,6 @@ func (j *Judge) noteFirstTraffic(sum traffic.Counts) {
 	}
 }
 
-// hasServedEnoughRoutes reports whether the routes with a success so far are several, or have much of the traffic.
-func (j *Judge) hasServedEnoughRoutes() bool {
-	served := 0
-	share := 0.0
-	for _, r := range j.routes {
-		if r.successes.lastGood > 0 {
-			served++
-			share += r.share
-		}
-	}
-	return served >= limits.ServedRoutes || share >= limits.BusyShare
-}
-
 // onsetEnd returns the latest second at which a failure streak may begin and still be blamed on the restart. It counts
 // from the first request, because a load balancer may send that long after the restart.
 func (j *Judge) onsetEnd() int { return max(0, j.firstRequest-1) + limits.OnsetSeconds }
-
-// judgePort detects that clients cannot reach the application at all, because connections are dropped or a port was
-// closed. It reports nothing once any request has arrived.
-func (j *Judge) judgePort(s traffic.Sample) Finding {
-	if s.Reached {
-		j.reached = true
-	}
-	if j.reached || !j.base.HasTraffic() {
-		return Finding{}
-	}
-
-	// Extend the two failure streaks: of dropped connections, and of seconds with a closed port.
-	j.dropped.add(j.now, failureIf(j.base.dropped(s)), limits.RareExpiry)
-	j.port.add(j.now, failureIf(s.PortLost), limits.StreakExpiry)
-
-	// Judge each streak only if the baseline has enough data for it.
-	var dropFinding, portFinding Finding
-	if j.base.Dropped.established() {
-		dropFinding = j.dropped.judge(j.now, limits.OnsetSeconds, j.base.Dropped,
-			"has failed every connection before its first request, in the TLS handshake or by a timeout,")
-	}
-	if j.base.Port.established() {
-		portFinding = j.port.judge(j.now, limits.OnsetSeconds, j.base.Port,
-			"has closed a port of the previous binary, and has had no request")
-	}
-	return dropFinding.Worse(portFinding)
-}
-
-// Served reports whether the binary has served clients on a few routes of the baseline, or on a busy one. One rare
-// route is no evidence, because the application's own check of readiness may be its client.
-func (j *Judge) Served() bool { return j.servedAt > 0 }
-
-// AwaitsTraffic returns until when, counted from readiness, the trial must wait for the traffic that the previous
-// binary had. It returns 0 if that time is over.
-func (j *Judge) AwaitsTraffic() time.Duration {
-	until := j.base.Patience()
-	if until > 0 && j.Served() {
-		returnedAsUsual := j.servedAt <= j.base.longestSilence()+limits.WindowSeconds
-		if returnedAsUsual {
-			return 0
-		}
-		// The traffic has returned late. Wait a little longer, so that the trial sees more than one route.
-		until = min(time.Duration(j.servedAt+limits.WindowSeconds)*time.Second, limits.MaxTrafficWait)
-	}
-
-	elapsed := time.Duration(j.now) * time.Second
-	if elapsed >= until {
-		return 0
-	}
-	return until
-}

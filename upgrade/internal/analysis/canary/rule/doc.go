@@ -37,8 +37,12 @@
 //	path_variables.go      finding the variable segments in the paths of routes
 //	baseline.go            the stored baseline
 //	route_profile.go       the baseline of one route
-//	compare.go             the comparison, and when a trial has enough evidence
+//	compare.go             the comparison
+//	wait_for_traffic.go    when a trial has enough evidence
 //	judge_routes.go        routes that only fail
+//	all_requests_fail.go   a binary that serves no request successfully
+//	port_unreachable.go    clients that cannot reach the application
+//	stream_reconnects.go   streams whose clients fail to reconnect
 //	added_routes.go        routes that the target of a rollback may lack
 //	long_outages.go        routes that have failed for long, and that a rollback must restore
 //	known_faults.go        faults that the previous binary is known to have had

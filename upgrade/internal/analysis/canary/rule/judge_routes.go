@@ -2,7 +2,6 @@ package rule
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -191,89 +190,4 @@ func (j *Judge) failuresCount(r *route) bool {
 func (s *failureStreak) hasOnlyFailed() bool {
 	hasFailed := s.counts.Failed > 0 || s.failedSeconds >= limits.AlreadyFailing
 	return hasFailed && s.lastGood == 0 && !s.refused()
-}
-
-// judgeTotal detects a new binary that serves no request successfully.
-func (j *Judge) judgeTotal() Finding {
-	if !j.base.HasTraffic() || j.total.failedSeconds == 0 {
-		return Finding{}
-	}
-	if j.total.refused() && !j.rejectionsShowFault() {
-		return Finding{}
-	}
-
-	found := j.total.judge(j.now, j.onsetEnd(), j.base.Total, "has not served any request successfully")
-	mostTried := j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) })
-	return found.withRoute(mostTried)
-}
-
-// rejectionsShowFault reports whether a binary that only rejects requests (such as with 404) counts as a total failure.
-func (j *Judge) rejectionsShowFault() bool {
-	if j.OnlyOutages {
-		return false
-	}
-
-	rejecting := 0
-	anyFixed := false
-	for _, r := range j.routes {
-		if r.successes.rejecting() && !r.successes.unauthorized() {
-			rejecting++
-			anyFixed = anyFixed || j.isFixed(r)
-		}
-	}
-
-	// Two routes must reject, because one may have been removed on purpose. One of them must have no variable path
-	// segment, because a scanner tries values that do not exist.
-	return rejecting >= min(limits.MinRejectingRoutes, len(j.routes)) && anyFixed
-}
-
-// isFixed reports whether the path of r has no variable segment, so that its rejections cannot be due to unknown IDs.
-func (j *Judge) isFixed(r *route) bool {
-	if r.name == traffic.Other || traffic.HasVariable(r.name) {
-		return false
-	}
-
-	// In baselines of the older library version 9f6fcb3c, the prefix "/" covers all paths that begin with an ID.
-	isRootPrefix := j.base.prefixes && strings.HasSuffix(r.name, " /")
-	return !isRootPrefix
-}
-
-// judgeSubscribers detects a streaming route whose clients failed to reconnect and do not try again, as EventSource
-// does after any error response. Their requests span too few seconds for a conclusive failure streak.
-func (j *Judge) judgeSubscribers() Finding {
-	var worst Finding
-	for _, r := range j.routes {
-		// Only a busy route that has not worked since the restart is judged.
-		failures := &r.successes // the requests since the last success
-		if failures.lastGood > 0 || r.share < limits.BusyShare || r.name == traffic.Other {
-			continue
-		}
-
-		// Skip a route that has not turned its subscribers away, unless an earlier call has found them locked out.
-		if !r.lockedOut && !r.turnedSubscribersAway() {
-			continue
-		}
-
-		// The subscribers count as locked out once they have stopped trying. Until then there is only doubt.
-		stoppedTrying := j.now-failures.last >= limits.LockoutSeconds
-		if stoppedTrying {
-			r.lockedOut = true
-		}
-
-		found := Finding{Verdict: Doubt}
-		if r.lockedOut {
-			found = Finding{Verdict: Degraded, Text: fmt.Sprintf("has let none of %d streams reconnect", r.old.Streams)}
-		}
-		worst = worst.Worse(j.labelRoute(found.withRoute(r), finding.Outage, r))
-	}
-	return worst
-}
-
-// turnedSubscribersAway reports whether the route had working streams before the restart, and its failure streak has
-// answered at least half as many requests.
-func (r *route) turnedSubscribersAway() bool {
-	if r.old.Streams < limits.MinSubscribers || r.old.alreadyFailing() {
-		return false
-	}
-	return 2*r.successes.counts.Ended() >= r.old.Streams
 }

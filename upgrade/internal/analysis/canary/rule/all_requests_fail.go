@@ -1,0 +1,53 @@
+package rule
+
+import (
+	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+)
+
+// judgeTotal detects a new binary that serves no request successfully.
+func (j *Judge) judgeTotal() Finding {
+	if !j.base.HasTraffic() || j.total.failedSeconds == 0 {
+		return Finding{}
+	}
+	if j.total.refused() && !j.rejectionsShowFault() {
+		return Finding{}
+	}
+
+	found := j.total.judge(j.now, j.onsetEnd(), j.base.Total, "has not served any request successfully")
+	mostTried := j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) })
+	return found.withRoute(mostTried)
+}
+
+// rejectionsShowFault reports whether a binary that only rejects requests (such as with 404) counts as a total failure.
+func (j *Judge) rejectionsShowFault() bool {
+	if j.OnlyOutages {
+		return false
+	}
+
+	rejecting := 0
+	anyFixed := false
+	for _, r := range j.routes {
+		if r.successes.rejecting() && !r.successes.unauthorized() {
+			rejecting++
+			anyFixed = anyFixed || j.isFixed(r)
+		}
+	}
+
+	// Two routes must reject, because one may have been removed on purpose. One of them must have no variable path
+	// segment, because a scanner tries values that do not exist.
+	return rejecting >= min(limits.MinRejectingRoutes, len(j.routes)) && anyFixed
+}
+
+// isFixed reports whether the path of r has no variable segment, so that its rejections cannot be due to unknown IDs.
+func (j *Judge) isFixed(r *route) bool {
+	if r.name == traffic.Other || traffic.HasVariable(r.name) {
+		return false
+	}
+
+	// In baselines of the older library version 9f6fcb3c, the prefix "/" covers all paths that begin with an ID.
+	isRootPrefix := j.base.prefixes && strings.HasSuffix(r.name, " /")
+	return !isRootPrefix
+}

@@ -1,0 +1,132 @@
+package guard
+
+import (
+	"context"
+	"errors"
+
+	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+)
+
+// FailBake begins a rollback in the journal if the binary has crashed too often in its observation and can be rolled
+// back. It returns the reason, or the zero Failure if the binary stays. The caller restores the files.
+func (s *Started) FailBake(ctx context.Context) (why journal.Failure, err error) {
+	return s.failBake(ctx, s.Journal.Now().Bake.CrashFailure())
+}
+
+// Abandon rolls back an accepted binary that hangs while it is still being monitored, by recording the failure and
+// restarting the process. It calls neither Drain nor Stop: the next start finds the data as after a crash, and
+// completes the rollback. It returns only if it failed.
+func (s *Started) Abandon(ctx context.Context, why string) error {
+	failure, err := s.failBake(ctx, journal.CauseOther.Failure("%s", why))
+	if err != nil {
+		return err
+	}
+	if failure.Why == "" {
+		return errors.New("the previous binary may not be restored")
+	}
+	return s.StartOver()
+}
+
+// failBake begins a rollback of the accepted binary in the journal, and returns its reason, why. If why is zero or a
+// rollback is impossible, it begins none and returns the zero Failure.
+func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
+	state := s.Journal.Now()
+	if why.Why == "" || !state.AcceptedReversal().Allows() {
+		return journal.Failure{}, nil
+	}
+
+	failed := state.Bake.Program // the digest of the accepted binary
+	target := state.Target()
+	if mismatch := s.checkDigests(ctx, failed, target.Old); mismatch != nil {
+		// The accepted or the previous binary has changed on disk. Leave both in place, and bar further attempts.
+		err := s.Journal.Edit(func(j *journal.Journal) { j.Bake.Barred = mismatch.Error() })
+		return journal.Failure{}, err
+	}
+
+	err := s.Journal.Edit(func(j *journal.Journal) {
+		*j = j.Revoked(*target, why)
+		j.NewFile = binfile.StampOf(binfile.Info(s.Program))
+		j.Bake.Fail(why.Why)
+	})
+	if err != nil {
+		return journal.Failure{}, err
+	}
+
+	// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
+	keep := func(v binfile.Version) bool { return !v.Is(failed) }
+	_ = swap.DropVersions(state.Executable(s.Program), keep)
+	return why, nil
+}
+
+// checkDigests returns an error unless the running and the previous binary have these digests. It keeps a rollback from
+// acting on files that were changed manually.
+func (s *Started) checkDigests(ctx context.Context, running, previous archive.Digest) error {
+	digest, err := s.Program.Digest(ctx)
+	if err != nil || digest != running {
+		return errors.Join(errors.New("the binary was replaced manually"), err)
+	}
+
+	executable := &swap.Executable{Program: s.Program}
+	digest, err = executable.Previous(ctx)
+	if err != nil || digest != previous {
+		return errors.New("the previous binary is missing or was changed")
+	}
+	return nil
+}
+
+// BackFromBake reports whether this binary was restored because its successor failed in the bake time.
+func (s *Started) BackFromBake() bool {
+	bake := s.Journal.Now().Bake
+	return bake.Failed != "" && !bake.Over && bake.Version == s.PutBackFrom
+}
+
+// UndoBakeFailure reinstalls and starts the binary that failed its bake time, because the running, restored binary
+// cannot read the data. Clients have been writing that data for a long time, so only an operator may replace it with a
+// copy. UndoBakeFailure returns only on failure.
+func (s *Started) UndoBakeFailure(cause error) error {
+	ctx := context.Background()
+	bake := s.Journal.Now().Bake
+	running, err := s.Program.Digest(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.checkDigests(ctx, running, bake.Program); err != nil {
+		return err
+	}
+
+	// The reinstallation works like a rollback. In a RollbackTarget, Old is the binary to install, and New the one to
+	// remove.
+	reinstall := journal.RollbackTarget{
+		Old:        bake.Program, // install the binary that failed its bake time
+		OldVersion: bake.Version,
+		New:        running,
+		NewVersion: s.Identity.Version,
+	}
+
+	// Afterwards, an operator can still roll back to the binary that runs now.
+	laterRollback := journal.RollbackTarget{
+		Run:        bake.Run,
+		Old:        running,
+		OldVersion: s.Identity.Version,
+		New:        bake.Program,
+		NewVersion: bake.Version,
+	}
+
+	why := journal.CauseOther.Failure("cannot read the data: %v", cause)
+	err = s.Journal.Edit(func(j *journal.Journal) {
+		*j = j.Revoked(reinstall, why)
+		j.Kept = &laterRollback
+		j.Excused = true // do not blame this binary
+		j.Tell = nil     // do not report a rollback to the application
+		j.Bake.Failed = ""
+		j.Bake.Running = false
+		j.Bake.Barred = s.Identity.Version + " " + why.Why
+	})
+	if err != nil {
+		return err
+	}
+	return s.restoreAndRestart(why)
+}
