@@ -88,19 +88,13 @@ func (p Policy) complete() (Policy, error) {
 		return Policy{}, refuse(NoKeys, "", "no key is configured that could have signed it")
 	}
 
-	// A key that is listed twice counts once.
-	keysByID := make(map[string]PublicKey)
-	for _, key := range p.Keys {
-		other, seen := keysByID[key.id]
-		conflicts := seen && other != key
-		if key.IsZero() || conflicts {
-			return bad("has an empty key, or two keys with one id")
-		}
-		keysByID[key.id] = key
+	keyCount, ok := countDistinctKeys(p.Keys)
+	if !ok {
+		return bad("has an empty key, or two keys with one id")
 	}
 	p.Threshold = max(p.Threshold, 1)
-	if p.Threshold > len(keysByID) && !p.AllowUnsigned {
-		return bad(fmt.Sprintf("requires %d keys, but has %d", p.Threshold, len(keysByID)))
+	if p.Threshold > keyCount && !p.AllowUnsigned {
+		return bad(fmt.Sprintf("requires %d keys, but has %d", p.Threshold, keyCount))
 	}
 
 	p.MaxSize = cmp.Or(p.MaxSize, DefaultMaxSize)
@@ -109,6 +103,21 @@ func (p Policy) complete() (Policy, error) {
 		p.Now = time.Now()
 	}
 	return p, nil
+}
+
+// countDistinctKeys returns the number of keys, in which a key that is listed twice counts once. ok is false if a key
+// is empty, or if two different keys have the same ID.
+func countDistinctKeys(keys []PublicKey) (count int, ok bool) {
+	keysByID := make(map[string]PublicKey)
+	for _, key := range keys {
+		other, seen := keysByID[key.id]
+		conflicts := seen && other != key
+		if key.IsZero() || conflicts {
+			return 0, false
+		}
+		keysByID[key.id] = key
+	}
+	return len(keysByID), true
 }
 
 // names returns the base names that the server binary may have in an archive, in order of preference.

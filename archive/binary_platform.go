@@ -123,33 +123,47 @@ func inspectMachO(b []byte, arch string) (isExecutable, archMatches bool) {
 	if len(b) < 16 {
 		return false, false
 	}
-	cpuTypes := map[string]uint32{"amd64": 0x01000007, "arm64": 0x0100000c, "386": 7, "arm": 12}
-	wantCPU, archKnown := cpuTypes[arch] // an unknown architecture cannot be checked, and counts as a match
-
-	// A plain Mach-O file is for one CPU type.
 	const magic32, magic64, executable = 0xfeedface, 0xfeedfacf, 2
 	le := binary.LittleEndian
-	if magic := le.Uint32(b); magic == magic64 || magic == magic32 {
+	if magic := le.Uint32(b); magic == magic64 || magic == magic32 { // a plain file, for one CPU type
 		cpu := le.Uint32(b[4:])
 		fileType := le.Uint32(b[12:])
-		return fileType == executable, !archKnown || cpu == wantCPU
+		return fileType == executable, machOSupports([]uint32{cpu}, arch)
 	}
 
-	// A universal file has a record for each CPU type.
+	cpus := universalCPUTypes(b)
+	if len(cpus) == 0 {
+		return false, false
+	}
+	return true, machOSupports(cpus, arch)
+}
+
+// machOSupports reports whether one of the Mach-O CPU types in cpus is that of arch. An unknown architecture cannot be
+// checked, and counts as supported.
+func machOSupports(cpus []uint32, arch string) bool {
+	cpuTypes := map[string]uint32{"amd64": 0x01000007, "arm64": 0x0100000c, "386": 7, "arm": 12}
+	wantCPU, archKnown := cpuTypes[arch]
+	return !archKnown || slices.Contains(cpus, wantCPU)
+}
+
+// universalCPUTypes returns the CPU types of the universal Mach-O file that b starts, or nil if b starts none. b has at
+// least 8 bytes.
+func universalCPUTypes(b []byte) []uint32 {
 	const magicUniversal, headerLen, recordLen = 0xcafebabe, 8, 20
 	be := binary.BigEndian
 	if be.Uint32(b) != magicUniversal {
-		return false, false
+		return nil
 	}
 	count := int(be.Uint32(b[4:]))
 	if count == 0 || count > 30 || len(b) < headerLen+recordLen*count {
-		return false, false // a large count indicates a Java class file, which has the same magic
+		return nil // a large count indicates a Java class file, which has the same magic
 	}
+
 	var cpus []uint32
 	for i := range count {
 		cpus = append(cpus, be.Uint32(b[headerLen+recordLen*i:]))
 	}
-	return true, !archKnown || slices.Contains(cpus, wantCPU)
+	return cpus
 }
 
 // inspectPE reports whether b starts a Windows executable, and whether that was built for arch (Microsoft PE format).

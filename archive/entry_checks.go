@@ -66,25 +66,27 @@ func scan(r io.ReaderAt, size, maxUnpacked int64) (container, error) {
 		return nil, refuse(NotAnArchive, "", "this is "+sniff(start)+", not a zip or gzip-compressed tar archive")
 	}
 
-	// Scan with the names as they are.
-	firstScan, err := scanFormat(r, size, maxUnpacked, folder{})
+	scanIn := func(in folder) (container, error) { return scanFormat(r, size, maxUnpacked, in) }
 
-	// Get a list of the files, to look for a folder that encloses them all.
-	listing := firstScan
-	if refusal, ok := asError(err); ok && refusal.Reason == BadName {
-		// The bad name may be only the enclosing folder's, so list the files without checking their names.
-		listing, _ = scanFormat(r, size, maxUnpacked, folder{loose: true})
+	// Scan with the names as they are. If a folder encloses all files, scan again with names relative to it.
+	scanned, err := scanIn(folder{})
+	if enclosing := findEnclosingFolder(scanned, err, scanIn); enclosing.top != "" {
+		return scanIn(enclosing)
 	}
-	if listing == nil { // every scan has failed
-		return firstScan, err
-	}
+	return scanned, err
+}
 
-	// If a folder encloses all files, scan again with names relative to it.
-	enclosing := folderOf(listing.files())
-	if enclosing.top != "" {
-		return scanFormat(r, size, maxUnpacked, enclosing)
+// findEnclosingFolder returns the folder that encloses all files of an archive, or the zero folder. scanned and scanErr
+// are the result of a scan with the names as they are. If that scan has refused a name, the fault may be only in the
+// enclosing folder's name, so the files are listed again with scanIn, without checking their names.
+func findEnclosingFolder(scanned container, scanErr error, scanIn func(folder) (container, error)) folder {
+	if refusal, ok := asError(scanErr); ok && refusal.Reason == BadName {
+		scanned, _ = scanIn(folder{loose: true})
 	}
-	return firstScan, err // there is no such folder, so the result of the first scan stands, even if it is an error
+	if scanned == nil { // the scan has failed
+		return folder{}
+	}
+	return folderOf(scanned.files())
 }
 
 // readFull reads exactly len(p) bytes at off. If r ends earlier, the error wraps io.ErrUnexpectedEOF.

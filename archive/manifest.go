@@ -111,18 +111,9 @@ func checkSyntax(b []byte) error {
 		return errors.New("it is empty")
 	}
 
-	// The parser stops after the offending byte. Get that byte, and the text before it without surrounding space.
-	parsed := b[:syntax.Offset]
-	var offending byte
-	var before []byte
-	if len(parsed) > 0 {
-		offending = parsed[len(parsed)-1]
-		before = bytes.TrimSpace(parsed[:len(parsed)-1])
-	}
-
-	// The offending character may have several bytes. The parser stops after the first of them up to Go 1.26, and
-	// after the last since Go 1.27. runeAt finds the whole character in both cases.
-	oddChar := plaintext.DescribeOddChar(string(runeAt(b, max(0, syntax.Offset-1))))
+	parsed := b[:syntax.Offset] // the parser stops after the offending byte
+	offending, before := cutLastByte(parsed)
+	oddChar := describeOffendingChar(b, syntax)
 
 	var why string
 	switch {
@@ -145,6 +136,21 @@ func checkSyntax(b []byte) error {
 	}
 	line := 1 + bytes.Count(parsed, []byte("\n"))
 	return fmt.Errorf("line %d: %s", line, why)
+}
+
+// cutLastByte returns the last byte of text, or 0 if text is empty, and the text before it without surrounding space.
+func cutLastByte(text []byte) (last byte, before []byte) {
+	if len(text) == 0 {
+		return 0, nil
+	}
+	return text[len(text)-1], bytes.TrimSpace(text[:len(text)-1])
+}
+
+// describeOffendingChar describes the character of b that has caused the syntax error, or returns "" if it is an
+// ordinary one. The character may have several bytes. The parser stops after the first of them up to Go 1.26, and after
+// the last since Go 1.27; runeAt finds the whole character in both cases.
+func describeOffendingChar(b []byte, syntax *json.SyntaxError) string {
+	return plaintext.DescribeOddChar(string(runeAt(b, max(0, syntax.Offset-1))))
 }
 
 // runeAt returns the character that the byte b[i] is part of.

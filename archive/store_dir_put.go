@@ -118,10 +118,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 // remove it as abandoned. locked is false if the file system has no locks.
 func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 	for try := 0; ; try++ {
-		var random [16]byte
-		rand.Read(random[:])
-		temp = filepath.Join(d.tmp(), tempPrefix+hex.EncodeToString(random[:]))
-
+		temp = d.newTempPath()
 		f, err = d.fsys.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if try == 0 && errors.Is(err, fs.ErrNotExist) {
 			_ = d.fsys.Mkdir(d.tmp(), 0o700) // a cleaner of old files may have removed the empty directory
@@ -131,13 +128,8 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 			return nil, "", false, err
 		}
 
-		// A Sweep may have found the file before it is locked. The file is safe to use if no Sweep holds its lock, and
-		// it still exists.
-		lockTaken, heldBySweep := lock(f)
-		if !heldBySweep {
-			if _, err := d.fsys.Stat(temp); err == nil {
-				return f, temp, lockTaken, nil
-			}
+		if lockTaken, safe := d.lockAgainstSweep(f, temp); safe {
+			return f, temp, lockTaken, nil
 		}
 
 		// A Sweep has removed the file or is about to, so start again with another name.
@@ -149,6 +141,24 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 	}
 }
 
+// newTempPath returns a random path for a temporary file.
+func (d *Dir) newTempPath() string {
+	var random [16]byte
+	rand.Read(random[:])
+	return filepath.Join(d.tmp(), tempPrefix+hex.EncodeToString(random[:]))
+}
+
+// lockAgainstSweep tries to lock f, the new file at path. A Sweep may have found the file first, so it is safe to use
+// only if no Sweep holds its lock, and it still exists. locked is false if the file system has no locks.
+func (d *Dir) lockAgainstSweep(f afero.File, path string) (locked, safe bool) {
+	locked, heldBySweep := lock(f)
+	if heldBySweep {
+		return false, false
+	}
+	_, err := d.fsys.Stat(path)
+	return locked, err == nil
+}
+
 // publish renames the complete file temp to the path of the blob digest, and syncs the directories. After a failure,
 // the blob exists only if it existed before.
 func (d *Dir) publish(temp string, digest Digest) error {
@@ -156,11 +166,7 @@ func (d *Dir) publish(temp string, digest Digest) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	err := d.fsys.Mkdir(dir, 0o700)
-	if errors.Is(err, fs.ErrNotExist) { // a cleaner of old files may have removed the empty parent
-		err = d.fsys.MkdirAll(dir, 0o700)
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := d.makeShardDir(dir); err != nil {
 		return err
 	}
 
@@ -170,15 +176,33 @@ func (d *Dir) publish(temp string, digest Digest) error {
 		return err
 	}
 
-	err = d.syncDir(dir)
-	if err == nil {
-		// Another process may have just created dir without syncing its parent.
-		err = d.syncDir(d.blobs())
-	}
+	err := d.syncShardDir(dir)
 	if err != nil && !existed {
 		d.fsys.Remove(name) // undo the rename, which may not survive a crash
 	}
 	return err
+}
+
+// makeShardDir creates dir, the directory of a blob, unless it exists. It also recreates the parent, which a cleaner of
+// old files may have removed while it was empty.
+func (d *Dir) makeShardDir(dir string) error {
+	err := d.fsys.Mkdir(dir, 0o700)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = d.fsys.MkdirAll(dir, 0o700)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return err
+}
+
+// syncShardDir syncs dir, the directory of a blob. It syncs the parent too, because another process may have just
+// created dir without doing so.
+func (d *Dir) syncShardDir(dir string) error {
+	if err := d.syncDir(dir); err != nil {
+		return err
+	}
+	return d.syncDir(d.blobs())
 }
 
 func (d *Dir) remove(temp string) {

@@ -214,8 +214,7 @@ func (s *tarStream) entryHeader() (h *tarHeader, longName string, err error) {
 			extended = true
 
 		case tarKindGlobalPax:
-			// `git archive` stores the commit in a global header. Such a header must not set a name.
-			name, err := s.extension(h)
+			name, err := s.extension(h) // `git archive` stores the commit in such a header
 			if err != nil {
 				return nil, "", err
 			}
@@ -250,16 +249,8 @@ func (s *tarStream) entryOf(h *tarHeader, longName string) (e entry, dir bool) {
 		fullName = longName
 	}
 
-	// Strip the enclosing folder, s.in. The name of a directory needs a trailing slash during that step, so that the
-	// folder's own entry matches too.
 	dir = h.kind == tarKindDir
-	if dir {
-		fullName = strings.TrimSuffix(fullName, "/") + "/"
-	}
-	name, outsideFolder := s.in.relativeName(fullName)
-	if dir {
-		name = strings.TrimSuffix(name, "/")
-	}
+	name, outsideFolder := s.nameInFolder(fullName, dir)
 
 	return entry{
 		name:    name,
@@ -267,6 +258,18 @@ func (s *tarStream) entryOf(h *tarHeader, longName string) (e entry, dir bool) {
 		exec:    h.mode&modeExec != 0,
 		ignored: outsideFolder || isDesktopArtifact(name),
 	}, dir
+}
+
+// nameInFolder strips the enclosing folder from the name of an entry, and any trailing slash from that of a directory.
+// outside reports that the entry is not in that folder.
+func (s *tarStream) nameInFolder(fullName string, dir bool) (name string, outside bool) {
+	if !dir {
+		return s.in.relativeName(fullName)
+	}
+
+	// With a trailing slash, the folder's own entry matches too.
+	name, outside = s.in.relativeName(strings.TrimSuffix(fullName, "/") + "/")
+	return strings.TrimSuffix(name, "/"), outside
 }
 
 // readFile passes the content of the file e to do, unless e is ignored, and advances to the next header.

@@ -21,12 +21,23 @@ type folder struct {
 // folderOf returns the folder that encloses all files of an archive. It returns the zero folder if sha256sums is at the
 // top level or missing, or if there are files outside its folder.
 func folderOf(files []entry) folder {
-	// Of the folders that hold a sha256sums, find the one with the shortest name. Ignore the files that desktops and
-	// archivers add (litter).
-	top := "" // that folder's name, with a trailing slash
+	top := outermostSumsFolder(files)
+	if !enclosesAll(top, files) {
+		return folder{}
+	}
+	if !isSafePath(top) { // the name is unsafe or empty
+		return folder{}
+	}
+	return folder{top: top}
+}
+
+// outermostSumsFolder returns the shortest name of a folder that holds a sha256sums, with a trailing slash. It returns
+// "" if sha256sums is at the top level or missing. Files that desktops and archivers add are ignored.
+func outermostSumsFolder(files []entry) string {
+	top := ""
 	for _, e := range files {
 		if e.name == SumsName {
-			return folder{}
+			return ""
 		}
 		dir, isSums := strings.CutSuffix(e.name, "/"+SumsName)
 		if !isSums || litter.Archived(e.name) {
@@ -36,17 +47,17 @@ func folderOf(files []entry) folder {
 			top = dir + "/"
 		}
 	}
+	return top
+}
 
-	// That folder must enclose all files except litter.
+// enclosesAll reports whether all files are in the folder top, except those that desktops and archivers add.
+func enclosesAll(top string, files []entry) bool {
 	for _, e := range files {
 		if !strings.HasPrefix(e.name, top) && !litter.Archived(e.name) {
-			return folder{}
+			return false
 		}
 	}
-	if !isSafePath(top) { // the name is unsafe, or empty because no folder holds a sha256sums
-		return folder{}
-	}
-	return folder{top: top}
+	return true
 }
 
 // isSafePath reports whether name is a printable relative path that cannot escape the archive on any system. It is

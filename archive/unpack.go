@@ -37,23 +37,16 @@ type unpacker struct {
 // the content of sha256sums, which is stored too. checkSpace, if not nil, can first refuse for lack of free space.
 func (u *unpacker) unpack(ctx context.Context, sums []byte, checkSpace func(context.Context, Unpacking) error) error {
 	sumsFile := File{Name: SumsName, Digest: u.release.Sums, Size: int64(len(sums))}
-	need := Unpacking{Release: u.release}
-	missing := make(map[Digest]File)
-	for _, f := range append([]File{sumsFile}, u.release.Files...) {
-		if _, counted := missing[f.Digest]; counted {
-			continue // files with the same content share a blob
-		}
-		stored, err := u.has(ctx, f.Digest, f.Size)
-		if err != nil {
-			return err
-		}
-		if !stored {
-			missing[f.Digest] = f
-			need.Bytes += f.Size
-			need.Files++
-		}
+	missing, err := u.notYetStored(ctx, append([]File{sumsFile}, u.release.Files...))
+	if err != nil {
+		return err
 	}
 
+	need := Unpacking{Release: u.release}
+	for _, f := range missing {
+		need.Bytes += f.Size
+		need.Files++
+	}
 	if checkSpace != nil && need.Files > 0 {
 		if err := checkSpace(ctx, need); err != nil {
 			return err
@@ -68,6 +61,25 @@ func (u *unpacker) unpack(ctx context.Context, sums []byte, checkSpace func(cont
 		delete(missing, u.release.Sums)
 	}
 	return u.run(ctx, u.batches(missing))
+}
+
+// notYetStored returns those of files that the store lacks, by digest. Files with the same content share a blob, so
+// only the first of them is returned.
+func (u *unpacker) notYetStored(ctx context.Context, files []File) (map[Digest]File, error) {
+	missing := make(map[Digest]File)
+	for _, f := range files {
+		if _, listed := missing[f.Digest]; listed {
+			continue
+		}
+		stored, err := u.has(ctx, f.Digest, f.Size)
+		if err != nil {
+			return nil, err
+		}
+		if !stored {
+			missing[f.Digest] = f
+		}
+	}
+	return missing, nil
 }
 
 // batches divides the missing files into units of work. A zip allows random access, so each file is its own batch,

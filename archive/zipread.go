@@ -29,17 +29,24 @@ func (z *zipContainer) checkContiguous(r io.ReaderAt, dirAt int64) error {
 		if err := e.readLocal(r, dirAt); err != nil {
 			return err
 		}
-		if e.dir && e.packed > 0 { // e.packed is the compressed size
-			// No later step reads the data of a directory entry, so verify here that it decompresses to nothing.
-			if _, err := io.Copy(io.Discard, e.open(r)); err != nil {
-				return err
-			}
+		if err := e.checkDirectoryData(r); err != nil {
+			return err
 		}
 		nextAt = e.end
 	}
 
 	if nextAt != dirAt {
 		return refuse(HiddenData, "", fmt.Sprintf("%d bytes before the directory belong to no entry", dirAt-nextAt))
+	}
+	return nil
+}
+
+// checkDirectoryData verifies that the compressed data of e decompresses to nothing, if e is a directory that has any.
+// No later step reads the data of a directory.
+func (e *zipEntry) checkDirectoryData(r io.ReaderAt) error {
+	if e.dir && e.packed > 0 {
+		_, err := io.Copy(io.Discard, e.open(r))
+		return err
 	}
 	return nil
 }

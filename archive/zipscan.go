@@ -312,24 +312,12 @@ func (e *zipEntry) checkFeatures(version, disk uint16, commentLen int) error {
 // checkTypeAndSize refuses an entry that is a special file, or whose type or sizes are inconsistent. dosDir is the
 // entry's DOS directory attribute.
 func (e *zipEntry) checkTypeAndSize(mode uint32, dosDir bool) error {
-	// The name decides whether the entry is a directory. The mode and the DOS attribute must agree, if they are set.
-	wantType := uint32(modeFile)
-	if e.dir {
-		wantType = modeDir
-	}
-	fileType := mode & modeType
-	modeDisagrees := fileType != 0 && fileType != wantType
-	attributeDisagrees := dosDir && !e.dir
-	if modeDisagrees || attributeDisagrees {
+	if e.contradictsName(mode, dosDir) {
 		return refuse(SpecialFile, e.name, "is not a regular file or directory, or is both by its name and its mode")
 	}
 
-	// The only data that a directory may have is an empty deflate stream.
-	emptyDeflate := e.method == zipDeflated && e.packed <= zipEmptyDeflateLen
-	hasData := e.packed != 0 && !emptyDeflate
-	hasContent := e.size != 0 || e.crc != 0 || hasData
 	switch {
-	case e.dir && hasContent:
+	case e.dir && e.declaresContent():
 		return refuse(SpecialFile, e.name, "is a directory with content")
 	case e.method == zipStored && e.packed != e.size:
 		return refuse(Malformed, e.name, "is stored, but has two sizes")
@@ -338,6 +326,26 @@ func (e *zipEntry) checkTypeAndSize(mode uint32, dosDir bool) error {
 			fmt.Sprintf("declares %d bytes out of %d, more than deflate can hold", e.size, e.packed))
 	}
 	return nil
+}
+
+// contradictsName reports whether mode or the DOS directory attribute gives e another type than its name does. The name
+// decides between file and directory, and the other two need not be set.
+func (e *zipEntry) contradictsName(mode uint32, dosDir bool) bool {
+	wantType := uint32(modeFile)
+	if e.dir {
+		wantType = modeDir
+	}
+	fileType := mode & modeType
+	modeDisagrees := fileType != 0 && fileType != wantType
+	attributeDisagrees := dosDir && !e.dir
+	return modeDisagrees || attributeDisagrees
+}
+
+// declaresContent reports whether e has a size, a checksum, or any data other than an empty deflate stream.
+func (e *zipEntry) declaresContent() bool {
+	emptyDeflate := e.method == zipDeflated && e.packed <= zipEmptyDeflateLen
+	hasData := e.packed != 0 && !emptyDeflate
+	return e.size != 0 || e.crc != 0 || hasData
 }
 
 // checkZipExtra validates an entry's extra fields. It accepts those with times, owners and permissions, and the empty

@@ -138,23 +138,36 @@ func (f File) Rule(dst, src string) (string, error) {
 		return "", nil
 	}
 
-	// The rule names only the command that sudo runs, so drop sudo and its option -n (do not prompt).
-	command := words[1:]
-	for len(command) > 0 && command[0] == "-n" {
-		command = command[1:]
-	}
-	if len(command) == 0 || strings.HasPrefix(command[0], "-") {
-		return "", nil // other sudo options may change the user or host, so the operator must write the rule
+	command := commandUnderSudo(words[1:])
+	if len(command) == 0 {
+		return "", nil
 	}
 	command[0] = sudoPath(command[0])
 	command = append(command, capsArg, dst)
+	return sudoersUser() + " ALL=(root) NOPASSWD: " + joinForSudoers(command), nil
+}
 
-	// Escape the characters that have a meaning in sudoers.
-	escape := strings.NewReplacer(`\`, `\\`, ",", `\,`, ":", `\:`, "=", `\=`, " ", `\ `, "*", `\*`, "?", `\?`, "[", `\[`)
-	for i, word := range command {
-		command[i] = escape.Replace(word)
+// commandUnderSudo returns the command that sudo runs when given args, skipping the option -n (do not prompt). It
+// returns nil after any other option, which may change the user or host, so that the operator must write the rule.
+func commandUnderSudo(args []string) []string {
+	for len(args) > 0 && args[0] == "-n" {
+		args = args[1:]
 	}
-	return sudoersUser() + " ALL=(root) NOPASSWD: " + strings.Join(command, " "), nil
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
+		return nil
+	}
+	return args
+}
+
+// joinForSudoers joins the words of a command with spaces, and escapes the characters that have a meaning in sudoers.
+func joinForSudoers(command []string) string {
+	escape := strings.NewReplacer(`\`, `\\`, ",", `\,`, ":", `\:`, "=", `\=`, " ", `\ `,
+		"*", `\*`, "?", `\?`, "[", `\[`)
+	escaped := make([]string, len(command))
+	for i, word := range command {
+		escaped[i] = escape.Replace(word)
+	}
+	return strings.Join(escaped, " ")
 }
 
 // sudoersUser returns the current user as sudoers names it: by name, or as #uid if the name is unknown.

@@ -111,8 +111,12 @@ func text(path string, s set) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", path, err)
 	}
+	return setcapClauses(caps), nil
+}
 
-	// Capabilities with the same flags share a clause, as in "cap_net_admin,cap_net_raw=ep".
+// setcapClauses formats caps for setcap. Capabilities with the same flags share a clause, as in
+// "cap_net_admin,cap_net_raw=ep".
+func setcapClauses(caps capability.Capabilities) string {
 	var flagsInOrder []string
 	namesByFlags := make(map[string][]string)
 	for c := range capability.Cap(64) {
@@ -126,14 +130,14 @@ func text(path string, s set) (string, error) {
 		namesByFlags[flags] = append(namesByFlags[flags], nameOf(c))
 	}
 	if len(flagsInOrder) == 0 {
-		return "=", nil // the file has the attribute, but it grants nothing
+		return "=" // the file has the attribute, but it grants nothing
 	}
 
 	var clauses []string
 	for _, flags := range flagsInOrder {
 		clauses = append(clauses, strings.Join(namesByFlags[flags], ",")+"="+flags)
 	}
-	return strings.Join(clauses, " "), nil
+	return strings.Join(clauses, " ")
 }
 
 // flagsOf returns setcap's letters for the sets of caps that contain c, such as "ep".

@@ -123,18 +123,17 @@ func (s *Static) configured() ([]Member, error) {
 	return members, nil
 }
 
-// probe calls s.Probe concurrently for all members, and stores the results in members. It reports for each member
-// whether it responded.
-func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
-	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
+// A probeAnswer is the result of Static.Probe for the member at index.
+type probeAnswer struct {
+	index  int
+	member Member
+	err    error
+}
 
-	type answer struct {
-		index  int
-		member Member
-		err    error
-	}
-	answers := make(chan answer, len(members)) // buffered, so that a late probe does not block
+// startProbes calls s.Probe in the background for each member that ctx does not ask to ignore. It returns the channel
+// of their answers, and how many will arrive.
+func (s *Static) startProbes(ctx context.Context, members []Member) (<-chan probeAnswer, int) {
+	answers := make(chan probeAnswer, len(members)) // buffered, so that a late probe does not block
 	asked := 0
 	for i, member := range members {
 		if Ignored(ctx, member.ID) {
@@ -142,11 +141,20 @@ func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
 		}
 		asked++
 		go func() {
-			probed, err := s.Probe(probeCtx, member)
-			answers <- answer{index: i, member: probed, err: err}
+			probed, err := s.Probe(ctx, member)
+			answers <- probeAnswer{index: i, member: probed, err: err}
 		}()
 	}
+	return answers, asked
+}
 
+// probe calls s.Probe concurrently for all members, and stores the results in members. It reports for each member
+// whether it responded.
+func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
+	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+
+	answers, asked := s.startProbes(probeCtx, members)
 	answered := make([]bool, len(members))
 	for range asked {
 		select {
@@ -156,9 +164,7 @@ func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
 				members[got.index].Healthy = got.member.Healthy
 				members[got.index].Leader = got.member.Leader
 			}
-		case <-probeCtx.Done():
-			// After the timeout no iteration waits any more, so members that have not responded stay unhealthy. That is
-			// an error only if the caller's context is done.
+		case <-probeCtx.Done(): // a timeout is no error: members that have not responded stay unhealthy
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}

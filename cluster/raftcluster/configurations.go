@@ -65,34 +65,40 @@ func byID(servers []raft.Server) {
 // expose. lastIndex and commitIndex are those of the local log, and leads means that the local member is the leader.
 // The caller holds c.mu.
 func (c *configurations) observe(latest []raft.Server, leads bool, lastIndex, commitIndex uint64, now time.Time) {
-	pending := len(c.unconfirmed)
-	if pending == 0 && slices.Equal(latest, c.committed) {
+	if len(c.unconfirmed) == 0 && slices.Equal(latest, c.committed) {
 		return // nothing has changed
 	}
+	c.addUnconfirmed(latest, now)
 
-	// Add latest to the unconfirmed configurations, unless it is already the newest of them. This also applies to a
-	// return to the committed configuration, since the one in between may have been committed.
-	isNew := pending == 0 || !slices.Equal(latest, c.unconfirmed[pending-1])
-	if isNew {
-		forgotten := max(0, pending-maxUnconfirmed+1) // makes room for latest
-		c.unconfirmed = append(c.unconfirmed[forgotten:], latest)
-		c.since = now
-		c.last = unknown // c.last is an upper bound for the log index of latest; unknown is the largest index
-	}
-
-	// The entry of latest is in the log, so lastIndex is an upper bound for its index. On a follower, lastIndex may
-	// lag behind the configuration, so it is trusted only after storeDelay.
+	// On a follower, lastIndex may lag behind the configuration, so it is trusted only after storeDelay.
 	if leads || now.Sub(c.since) >= storeDelay {
-		// Keep the lowest bound. lastIndex falls if the log is truncated, and a configuration that survives that is at
-		// or before the new end.
-		c.last = min(lastIndex, c.last)
+		c.boundNewestBy(lastIndex)
 	}
 
-	// Once the log is committed up to the bound, so is latest.
-	if commitIndex >= c.last {
+	if commitIndex >= c.last { // the log is committed up to the highest index that latest can have
 		c.committed = latest
 		c.unconfirmed = nil
 	}
+}
+
+// addUnconfirmed appends latest to the unconfirmed configurations, unless it is already the newest of them. A return to
+// the committed configuration is appended too, since the one in between may have been committed. The caller holds c.mu.
+func (c *configurations) addUnconfirmed(latest []raft.Server, now time.Time) {
+	pending := len(c.unconfirmed)
+	if pending > 0 && slices.Equal(latest, c.unconfirmed[pending-1]) {
+		return
+	}
+	forgotten := max(0, pending-maxUnconfirmed+1) // makes room for latest
+	c.unconfirmed = append(c.unconfirmed[forgotten:], latest)
+	c.since = now
+	c.last = unknown // there is no bound for the log index of latest yet
+}
+
+// boundNewestBy records that the newest configuration is in the log at or before lastIndex. The lowest such bound is
+// kept: lastIndex falls if the log is truncated, and a configuration that survives is at or before the new end. The
+// caller holds c.mu.
+func (c *configurations) boundNewestBy(lastIndex uint64) {
+	c.last = min(lastIndex, c.last)
 }
 
 // list returns the servers of every raft configuration that may be in effect, sorted by ID. Those are the committed

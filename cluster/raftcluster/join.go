@@ -77,24 +77,13 @@ func Join(c JoinConfig) (*Node, error) {
 		c.Logger = nopLogger{}
 	}
 
-	// Wrap keeps the record in raft's snapshots, so the record is lost if raft has one but did not restore it.
 	fsm := wrapper.layer() // the state machine that Wrap has put around the application's
-	snapshotIndex := lastSnapshot(c.Raft)
-	if snapshotIndex > 0 && fsm.snapshots && !fsm.record.originKnown() {
-		return nil, fmt.Errorf("raftcluster: raft did not restore its snapshot of entry %d, "+
-			"and with it the record of upgrades: leave NoSnapshotRestoreOnStart out of the raft.Config, "+
-			"or use WrapEntries, and keep the record where your state is: %w", snapshotIndex, fs.ErrInvalid)
+	if err := checkRecordRestored(c.Raft, fsm); err != nil {
+		return nil, err
 	}
 
 	peers := newPeers(c)
 	progress := progress{raft: c.Raft, fsm: fsm, logs: c.Logs}
-
-	// portExposure records whether the members' port accepts unauthenticated connections. A port that is shared with
-	// raft tracks that itself.
-	portExposure := new(exposure)
-	if sharedPort, ok := c.Members.(members); ok {
-		portExposure = &sharedPort.s.exposure
-	}
 
 	member, err := New(Config{
 		Raft:           c.Raft,
@@ -105,7 +94,7 @@ func Join(c JoinConfig) (*Node, error) {
 		Logger:         c.Logger,
 		Replica:        fsm.replica,
 		appliedThrough: progress.appliedThrough,
-		exposure:       portExposure,
+		exposure:       c.portExposure(),
 	})
 	if err != nil {
 		return nil, err
@@ -117,6 +106,27 @@ func Join(c JoinConfig) (*Node, error) {
 
 	go peers.serve(member)
 	return &Node{Cluster: member, Tracking: store, PeerClient: &http.Client{Transport: peers}}, nil
+}
+
+// checkRecordRestored fails if fsm keeps the upgrade record in raft's snapshots, and r has a snapshot but did not
+// restore it. The record is then lost.
+func checkRecordRestored(r *raft.Raft, fsm *wrapped) error {
+	snapshotIndex := lastSnapshot(r)
+	if snapshotIndex > 0 && fsm.snapshots && !fsm.record.originKnown() {
+		return fmt.Errorf("raftcluster: raft did not restore its snapshot of entry %d, "+
+			"and with it the record of upgrades: leave NoSnapshotRestoreOnStart out of the raft.Config, "+
+			"or use WrapEntries, and keep the record where your state is: %w", snapshotIndex, fs.ErrInvalid)
+	}
+	return nil
+}
+
+// portExposure returns the place that records whether the members' port accepts unauthenticated connections. A port
+// that is shared with raft already has one.
+func (c JoinConfig) portExposure() *exposure {
+	if sharedPort, ok := c.Members.(members); ok {
+		return &sharedPort.s.exposure
+	}
+	return new(exposure)
 }
 
 // missingField returns the name of the first required field that is not set, or "" if there is none.

@@ -44,15 +44,7 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 
 	switch kind {
 	case askPing:
-		// A ping carries the caller's commit index, and succeeds only once the local log has that entry. A ping from
-		// an older library version has no index, and succeeds at once.
-		if index, n := binary.Uvarint(argument); n > 0 {
-			if err := m.awaitStored(ctx, index); err != nil {
-				return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w",
-					m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
-			}
-		}
-		return []byte(m.c.Local), nil
+		return m.answerPing(ctx, argument)
 
 	case askIndex:
 		index, err := m.syncAsLeader(ctx)
@@ -69,6 +61,18 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 		return store.propose(ctx, argument)
 	}
 	return nil, fmt.Errorf("%s does not know requests of kind %d: %w", m.c.Local, kind, tracking.ErrFormat)
+}
+
+// answerPing returns the local member's ID once the local log has the caller's commit index, which argument carries. A
+// ping from an older library version has no index, and succeeds at once.
+func (m *Member) answerPing(ctx context.Context, argument []byte) ([]byte, error) {
+	if index, n := binary.Uvarint(argument); n > 0 {
+		if err := m.awaitStored(ctx, index); err != nil {
+			return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w",
+				m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
+		}
+	}
+	return []byte(m.c.Local), nil
 }
 
 // errHungUp is returned by a Call if the member accepts the connection and closes it without a reply. A raft server
@@ -104,9 +108,7 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 		switch {
 		case ctx.Err() != nil:
 			return nil, fmt.Errorf("%w, after: %v", context.Cause(ctx), lastErr)
-		case hangUps == maxHungUp && request[1] == askIndex: // the second byte is the kind of request
-			// A leader that keeps closing connections without a reply probably runs a binary without this library.
-			// Give up, because a server that calls Sync at startup would otherwise wait in vain.
+		case givesUpOnLeader(request, hangUps):
 			return nil, fmt.Errorf("the leader %s does not seem to include leaderlast yet: %w: %w",
 				m.leader(), errHungUp, errors.ErrUnsupported)
 		case m.c.Raft.State() == raft.Shutdown:
@@ -115,16 +117,27 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 			return nil, err
 		}
 
-		// Retry after a delay, or as soon as the leader changes.
 		m.c.Logger.Debug("the leader has not answered yet", "error", err)
-		delay := time.NewTimer(backoff.Delay(attempt, 10*time.Millisecond, 200*time.Millisecond))
-		select {
-		case <-leaderChanged:
-		case <-delay.C:
-		case <-ctx.Done():
-		}
-		delay.Stop()
+		pauseBeforeRetry(ctx, attempt, leaderChanged)
 	}
+}
+
+// givesUpOnLeader reports whether to stop retrying request after the leader has hung up that many times in a row. Such
+// a leader probably runs a binary without this library. Only the request of Sync gives up, because a server that calls
+// Sync at startup would otherwise wait in vain.
+func givesUpOnLeader(request []byte, hangUps int) bool {
+	return hangUps == maxHungUp && request[1] == askIndex // the second byte is the kind of request
+}
+
+// pauseBeforeRetry waits for a delay that grows with attempt. It returns early if the leader changes or ctx is done.
+func pauseBeforeRetry(ctx context.Context, attempt int, leaderChanged <-chan struct{}) {
+	delay := time.NewTimer(backoff.Delay(attempt, 10*time.Millisecond, 200*time.Millisecond))
+	select {
+	case <-leaderChanged:
+	case <-delay.C:
+	case <-ctx.Done():
+	}
+	delay.Stop()
 }
 
 // attempt runs the request once on the current leader, which may be the local member. It stops waiting if the leader
@@ -144,38 +157,46 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 	case leader == "":
 		return nil, fmt.Errorf("no leader is known: %w", errAgain)
 	}
+	return m.callUntilDeposed(ctx, m.leaderEntry(leader, addr), request)
+}
 
-	// Prefer the leader's entry in the configuration, if the local configuration has one.
-	to := raft.Server{Suffrage: raft.Voter, ID: leader, Address: addr}
+// leaderEntry returns the leader's entry in the local raft configuration. That configuration may not have one yet, and
+// the result is then a voter at addr.
+func (m *Member) leaderEntry(leader raft.ServerID, addr raft.ServerAddress) raft.Server {
+	entry := raft.Server{Suffrage: raft.Voter, ID: leader, Address: addr}
 	for _, s := range m.c.Raft.GetConfiguration().Configuration().Servers {
 		if s.ID == leader {
-			to = s
+			entry = s
 		}
 	}
+	return entry
+}
 
-	// Call in the background, because a leader that was replaced may never answer.
+// callUntilDeposed sends request to leader, and returns the reply. It stops waiting once that member no longer leads,
+// because a leader that was replaced may never answer.
+func (m *Member) callUntilDeposed(ctx context.Context, leader raft.Server, request []byte) ([]byte, error) {
 	type reply struct {
 		data []byte
 		err  error
 	}
 	done := make(chan reply, 1)
 	go func() {
-		data, err := m.call(ctx, to, request)
+		data, err := m.call(ctx, leader, request)
 		done <- reply{data, err}
 	}()
 
 	// Wait for the reply. Get the channel before each check of the leader, so that no change is missed.
 	for {
 		leaderChanged := m.LeaderChanged()
-		if _, current := m.c.Raft.LeaderWithID(); current != leader {
-			return nil, fmt.Errorf("the former leader %s has not answered: %w", leader, errAgain)
+		if _, current := m.c.Raft.LeaderWithID(); current != leader.ID {
+			return nil, fmt.Errorf("the former leader %s has not answered: %w", leader.ID, errAgain)
 		}
 		select {
 		case r := <-done:
 			return r.data, r.err
 		case <-leaderChanged:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("the leader %s has not answered: %w", leader, context.Cause(ctx))
+			return nil, fmt.Errorf("the leader %s has not answered: %w", leader.ID, context.Cause(ctx))
 		}
 	}
 }

@@ -41,12 +41,7 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 		return nil // a caller names the local member only to test whether transfers are supported
 	}
 
-	if slices.ContainsFunc(servers, func(s listedServer) bool { return !s.confirmed }) {
-		// After an election, the configuration is unconfirmed until the leader commits an entry, so commit one. If that
-		// fails, the unconfirmed members count as unhealthy below.
-		_, _ = m.syncAsLeader(ctx)
-		servers = m.servers()
-	}
+	servers = m.tryToConfirm(ctx, servers)
 	healthy, err := m.healthy(ctx, servers, 0) // reuses no finished probe
 	if err != nil {
 		return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, err)
@@ -64,6 +59,16 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 		}
 	}
 	return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, failure)
+}
+
+// tryToConfirm returns servers if all are confirmed. Otherwise it commits an entry and lists them again, because after
+// an election the configuration is unconfirmed until the leader commits one. If that fails, they stay unconfirmed.
+func (m *Member) tryToConfirm(ctx context.Context, servers []listedServer) []listedServer {
+	if !slices.ContainsFunc(servers, func(s listedServer) bool { return !s.confirmed }) {
+		return servers
+	}
+	_, _ = m.syncAsLeader(ctx)
+	return m.servers()
 }
 
 // successors returns the other voters among servers that are healthy, with preferred first.
@@ -97,23 +102,31 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 		switch {
 		case err == nil || errors.Is(err, raft.ErrNotLeader): // the local member has stepped down, now or earlier
 			return m.awaitSuccessor(ctx)
-		case errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
-			// An earlier transfer is pending and cannot be cancelled. Raft queues only one and rejects others, so
-			// retry.
-		case errors.Is(err, raft.ErrUnsupportedProtocol):
-			return fmt.Errorf("to %s: %w, set raft's ProtocolVersion to 3: %w", s.ID, raft.ErrUnsupportedProtocol, errors.ErrUnsupported)
-		default:
-			return fmt.Errorf("to %s: %w", s.ID, err)
-		}
-
-		// Retry after a delay, unless the earlier transfer has succeeded meanwhile.
-		if !m.leads() {
+		case !earlierTransferPending(err):
+			return transferFailure(s.ID, err)
+		case !m.leads(): // the earlier transfer has succeeded meanwhile
 			return m.awaitSuccessor(ctx)
 		}
+
 		if wait.For(ctx, backoff.Delay(attempt, 10*time.Millisecond, 200*time.Millisecond)) != nil {
 			return fmt.Errorf("to %s: %w, after: %w", s.ID, context.Cause(ctx), err)
 		}
 	}
+}
+
+// earlierTransferPending reports whether raft has rejected a leadership transfer because of an earlier one. Raft queues
+// only one transfer, which cannot be cancelled, so the caller has to retry.
+func earlierTransferPending(err error) bool {
+	return errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, raft.ErrEnqueueTimeout)
+}
+
+// transferFailure returns the error for a leadership transfer to successor that raft has failed with err.
+func transferFailure(successor raft.ServerID, err error) error {
+	if errors.Is(err, raft.ErrUnsupportedProtocol) {
+		return fmt.Errorf("to %s: %w, set raft's ProtocolVersion to 3: %w",
+			successor, raft.ErrUnsupportedProtocol, errors.ErrUnsupported)
+	}
+	return fmt.Errorf("to %s: %w", successor, err)
 }
 
 // awaitSuccessor waits for the election after a transfer, and fails if the local member wins it. Raft's nil error shows

@@ -60,24 +60,15 @@ func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge tim
 // startProbes returns a running or recent health probe for each of servers, or nil for a server that is not probed.
 // The probes run concurrently, and concurrent callers share them.
 func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge time.Duration) []*probeResult {
-	shouldProbe := func(s listedServer) bool {
-		return m.needsProbe(s) && !cluster.Ignored(ctx, cluster.MemberID(s.ID))
-	}
 	m.health.mu.Lock()
 	defer m.health.mu.Unlock()
-
-	// If any cached result is missing or too old, reuse no finished probe, so that all results have a similar age.
-	for _, server := range servers {
-		if shouldProbe(server) && !m.health.answers[server.ID].recent(server.Server, maxAge) {
-			maxAge = 0 // a running probe still counts as recent
-		}
-	}
+	maxAge = m.reusableProbeAge(ctx, servers, maxAge)
 
 	// Collect the probes twice: by position for the caller, and by ID as the new cache, which drops all other servers.
 	probes := make([]*probeResult, len(servers))
 	cache := map[raft.ServerID]*probeResult{}
 	for i, server := range servers {
-		if !shouldProbe(server) {
+		if !m.shouldProbe(ctx, server) {
 			continue
 		}
 		probe := m.health.answers[server.ID]
@@ -90,6 +81,22 @@ func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge
 	}
 	m.health.answers = cache
 	return probes
+}
+
+// shouldProbe reports whether s needs a health probe, and is not a member that ctx asks to ignore.
+func (m *Member) shouldProbe(ctx context.Context, s listedServer) bool {
+	return m.needsProbe(s) && !cluster.Ignored(ctx, cluster.MemberID(s.ID))
+}
+
+// reusableProbeAge returns maxAge if all servers to probe have a cached result of at most that age. Otherwise it
+// returns 0, so that only running probes are reused, and all results have a similar age. The caller holds m.health.mu.
+func (m *Member) reusableProbeAge(ctx context.Context, servers []listedServer, maxAge time.Duration) time.Duration {
+	for _, server := range servers {
+		if m.shouldProbe(ctx, server) && !m.health.answers[server.ID].recent(server.Server, maxAge) {
+			maxAge = 0
+		}
+	}
+	return maxAge
 }
 
 // needsProbe reports whether s must be contacted to learn its health. That is unnecessary for the local member, and for

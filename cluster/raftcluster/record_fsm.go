@@ -100,11 +100,15 @@ func (m *Machine) swap(c command) outcome {
 		m.values = map[string]value{}
 	}
 	m.values[c.key] = value{rev: m.counter, data: bytes.Clone(c.value)}
-
-	forgotten := max(0, len(m.recent)-maxRecent+1) // makes room for this swap
-	m.recent = append(m.recent[forgotten:], appliedSwap{id: c.id, rev: m.counter})
+	m.rememberSwap(appliedSwap{id: c.id, rev: m.counter})
 	m.wake()
 	return outcome{rev: m.counter}
+}
+
+// rememberSwap adds swap to the recent ones, and forgets the oldest beyond maxRecent. The caller holds m.mu.
+func (m *Machine) rememberSwap(swap appliedSwap) {
+	forgotten := max(0, len(m.recent)-maxRecent+1)
+	m.recent = append(m.recent[forgotten:], swap)
 }
 
 // conflict returns the error for a swap that expected the revision old, but found another.

@@ -114,21 +114,12 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 		return "", err
 	}
 
-	swap := command{key: key, value: value}
-	if old != "" { // an empty revision means that the key must not exist yet
-		// This store issues only positive numbers, each in exactly one spelling.
-		expected, err := strconv.ParseUint(string(old), 10, 64)
-		if err != nil || expected == 0 || revision(expected) != old {
-			return "", fmt.Errorf("raftcluster: swap %s: %q is not a revision of this store: %w",
-				key, old, tracking.ErrConflict)
-		}
-		swap.old = expected
+	expected, ok := expectedCounter(old)
+	if !ok {
+		return "", fmt.Errorf("raftcluster: swap %s: %q is not a revision of this store: %w",
+			key, old, tracking.ErrConflict)
 	}
-
-	// The command's ID is the Store's ID followed by a counter. It lets the Machine apply the swap only once, however
-	// often it is proposed.
-	copy(swap.id[:], s.id[:])
-	binary.BigEndian.PutUint64(swap.id[len(s.id):], s.swaps.Add(1))
+	swap := command{id: s.nextCommandID(), key: key, old: expected, value: value}
 
 	reply, err := s.c.Member.onLeader(ctx, append([]byte{wireVersion, askSwap}, swap.encode()...))
 	if err != nil {
@@ -139,6 +130,29 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 		return "", fmt.Errorf("raftcluster: swap %s: the leader answered %d bytes that are not a revision", key, len(reply))
 	}
 	return revision(rev), nil
+}
+
+// expectedCounter returns the number that the revision old stands for, or 0 if old is empty, which means that the key
+// must not exist yet. ok is false if this store cannot have issued old: it issues only positive numbers, each in
+// exactly one spelling.
+func expectedCounter(old tracking.Revision) (counter uint64, ok bool) {
+	if old == "" {
+		return 0, true
+	}
+	counter, err := strconv.ParseUint(string(old), 10, 64)
+	if err != nil || counter == 0 || revision(counter) != old {
+		return 0, false
+	}
+	return counter, true
+}
+
+// nextCommandID returns a new ID for a swap: the Store's ID followed by a counter. The ID lets the Machine apply the
+// swap only once, however often it is proposed.
+func (s *Store) nextCommandID() commandID {
+	var id commandID
+	copy(id[:], s.id[:])
+	binary.BigEndian.PutUint64(id[len(s.id):], s.swaps.Add(1))
+	return id
 }
 
 // propose serves a Swap request on the leader: it commits the command in data, and returns the encoded new revision.
@@ -160,8 +174,13 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 	if !m.leads() {
 		return nil, fmt.Errorf("%s does not lead: %w", m.c.Local, errAgain)
 	}
+	return s.commitSwap(ctx, data)
+}
 
-	// Append the command to the raft log, and wait until the state machine has applied it.
+// commitSwap appends the encoded command in data to the raft log, and waits until the state machine has applied it. It
+// returns the encoded new revision.
+func (s *Store) commitSwap(ctx context.Context, data []byte) ([]byte, error) {
+	m := s.c.Member
 	entry := raft.Log{Data: s.c.Wrap(bytes.Clone(data)), Extensions: s.c.extensions}
 	var future raft.ApplyFuture
 	apply := func() raft.Future {

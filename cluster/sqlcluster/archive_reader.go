@@ -58,30 +58,7 @@ func (a archives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 func (r *reader) acquire() error {
 	began := time.Now()
 	for {
-		var (
-			id      string
-			size    int64
-			gotSlot bool
-		)
-
-		// $2 is the digest, $3 the ID of the stored copy ("" at first), $4 this reader, and $5 the number of slots.
-		// The statement has these steps:
-		//   - copy finds the stored copy: by its ID if that is known, and otherwise by its digest.
-		//   - free picks a slot that already belongs to this reader, or else a random one that is unused or expired.
-		//   - taken leases that slot, unless another reader was faster.
-		err := r.db.run(r.ctx, r.db.work, &statement{
-			text: `,
-			copy AS (SELECT id, size FROM @archives WHERE fleet = $1 AND CASE $3::text WHEN '' THEN digest = $2 ELSE id = $3 END LIMIT 1),
-			free AS (SELECT n FROM generate_series(1, $5::integer) n LEFT JOIN @readers r ON r.fleet = $1 AND r.slot = n
-				WHERE r.slot IS NULL OR r.expires <= now() OR r.holder = $4 ORDER BY (r.holder = $4) IS TRUE DESC, random() LIMIT 1),
-			taken AS (INSERT INTO @readers AS r (fleet, slot, holder, archive, expires)
-				SELECT $1, n, $4, id, ` + leaseExpires + ` FROM free, copy
-				ON CONFLICT (fleet, slot) DO UPDATE SET holder = excluded.holder, archive = excluded.archive, expires = excluded.expires
-				WHERE r.expires <= now() OR r.holder = $4 RETURNING slot)
-			SELECT coalesce(id, ''), coalesce(size, 0), EXISTS (TABLE taken) FROM here LEFT JOIN copy ON true`,
-			args: []any{string(r.digest), r.id, r.holder, int64(r.config.Readers)},
-			into: []any{&id, &size, &gotSlot},
-		})
+		id, size, gotSlot, err := r.tryLease()
 		switch {
 		case err != nil:
 			return err
@@ -99,6 +76,39 @@ func (r *reader) acquire() error {
 			return fmt.Errorf("wait for one of %d other readers to finish: %w", r.config.Readers, err)
 		}
 	}
+}
+
+// tryLease makes one attempt to lease a download slot. It returns the ID and size of the stored copy of the archive, or
+// an empty ID if there is none.
+func (r *reader) tryLease() (id string, size int64, gotSlot bool, err error) {
+	var ( // not the results, because a failed statement may keep writing to these
+		copyID   string
+		copySize int64
+		taken    bool
+	)
+
+	// $2 is the digest, $3 the ID of the stored copy ("" at first), $4 this reader, and $5 the number of slots.
+	// The statement has these steps:
+	//   - copy finds the stored copy: by its ID if that is known, and otherwise by its digest.
+	//   - free picks a slot that already belongs to this reader, or else a random one that is unused or expired.
+	//   - taken leases that slot, unless another reader was faster.
+	err = r.db.run(r.ctx, r.db.work, &statement{
+		text: `,
+			copy AS (SELECT id, size FROM @archives WHERE fleet = $1 AND CASE $3::text WHEN '' THEN digest = $2 ELSE id = $3 END LIMIT 1),
+			free AS (SELECT n FROM generate_series(1, $5::integer) n LEFT JOIN @readers r ON r.fleet = $1 AND r.slot = n
+				WHERE r.slot IS NULL OR r.expires <= now() OR r.holder = $4 ORDER BY (r.holder = $4) IS TRUE DESC, random() LIMIT 1),
+			taken AS (INSERT INTO @readers AS r (fleet, slot, holder, archive, expires)
+				SELECT $1, n, $4, id, ` + leaseExpires + ` FROM free, copy
+				ON CONFLICT (fleet, slot) DO UPDATE SET holder = excluded.holder, archive = excluded.archive, expires = excluded.expires
+				WHERE r.expires <= now() OR r.holder = $4 RETURNING slot)
+			SELECT coalesce(id, ''), coalesce(size, 0), EXISTS (TABLE taken) FROM here LEFT JOIN copy ON true`,
+		args: []any{string(r.digest), r.id, r.holder, int64(r.config.Readers)},
+		into: []any{&copyID, &copySize, &taken},
+	})
+	if err != nil {
+		return "", 0, false, err
+	}
+	return copyID, copySize, taken, nil
 }
 
 // fetch loads the next chunks of the archive into r.data, beginning with the one that holds r.offset. A download needs

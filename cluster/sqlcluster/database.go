@@ -111,15 +111,19 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 		<-l.taken // frees the lane
 		done <- err
 	}()
+	return d.awaitStatement(ctx, limit, done)
+}
 
+// awaitStatement returns the result that a running statement sends to done, or an error once ctx is done or limit
+// expires. The statement's goroutine cancels limit after that send, so a cancelled limit means that the result is
+// ready.
+func (d *database) awaitStatement(ctx, limit context.Context, done <-chan error) error {
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
 		return d.callerError(ctx)
 	case <-limit.Done():
-		// A cancellation is not a timeout. At this point only the goroutine cancels limit, and it does so after its
-		// send to done, so the result is ready.
 		if errors.Is(limit.Err(), context.Canceled) {
 			return <-done
 		}
@@ -149,9 +153,7 @@ func (d *database) callerError(ctx context.Context) error {
 // runWithRetries executes s, and retries after transient failures. It checks or creates the tables only after a failure
 // that they could explain, so startup costs nothing extra if they exist.
 func (d *database) runWithRetries(ctx context.Context, s *statement) error {
-	// After a restart or failover of the server, each idle or reserved connection fails once. Allow that many retries,
-	// and one more.
-	reconnectsLeft := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
+	reconnectsLeft := d.reconnectAllowance()
 	const maxSchemaChecks = 5
 	schemaChecks := 0 // once this is positive, every attempt first checks or creates the tables
 	for try := 0; ; try++ {
@@ -165,17 +167,14 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 			return err
 		}
 
-		code := sqlState(err)
-		// An access error, such as a missing privilege, is final once the tables have been checked.
-		uncheckedAccessError := !checkSchema && strings.HasPrefix(code, accessClass)
 		switch {
-		case code == serializationFailure || code == deadlock: // another transaction has interfered
+		case isInterference(err):
 			delay := jitter(backoff.Delay(try, time.Millisecond, 64*time.Millisecond))
 			if wait.For(ctx, delay) != nil {
 				return err
 			}
 
-		case suggestsMissingTables(err) || uncheckedAccessError:
+		case suggestsMissingTables(err), !checkSchema && isAccessFailure(err):
 			schemaChecks++ // makes the next attempt check the tables
 			if schemaChecks > maxSchemaChecks {
 				return fmt.Errorf("the tables in schema %s keep changing, or hide their rows from the role: %w",
@@ -199,6 +198,24 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 	}
 }
 
+// reconnectAllowance returns how often a statement may be retried on another connection. After a restart or failover of
+// the server, each idle or reserved connection fails once, so that many retries are allowed, and one more.
+func (d *database) reconnectAllowance() int {
+	return d.pool.db.Stats().Idle + len(d.pool.kept) + 1
+}
+
+// isInterference reports whether a statement has failed only because of a concurrent transaction.
+func isInterference(err error) bool {
+	code := sqlState(err)
+	return code == serializationFailure || code == deadlock
+}
+
+// isAccessFailure reports whether err is an access error, such as a missing privilege. Missing tables could explain
+// such an error, so it is final only once they have been checked.
+func isAccessFailure(err error) bool {
+	return strings.HasPrefix(sqlState(err), accessClass)
+}
+
 // attempt runs s once on conn, and releases conn. If checkSchema is set, it first checks or creates the tables.
 func (d *database) attempt(ctx context.Context, conn *sql.Conn, s *statement, checkSchema bool) error {
 	running, cancel := d.pool.extend(ctx) // may briefly outlast ctx, to save a connection that cannot be replaced
@@ -212,25 +229,35 @@ func (d *database) attempt(ctx context.Context, conn *sql.Conn, s *statement, ch
 		err = d.query(running, conn, s)
 	}
 
-	var usable bool // whether the pool may keep conn
-	switch {
-	case err == nil:
+	if err == nil {
 		// The fleet exists, so from now on missing tables mean data loss, and must not be recreated.
 		d.expected.Store(true)
-		usable = true
-	case isNotPrimary(err):
-		// conn is not usable: after a failover, it may still lead to the former primary. End its session, so that no
-		// pool lends it again.
-		endSession(running, conn)
-	default:
-		// The statement has failed, but the connection is intact if the server itself has reported that.
-		serverAnswered := sqlState(err) != "" || errors.Is(err, sql.ErrNoRows)
-		usable = serverAnswered && !isBroken(err)
 	}
-
-	// Drivers close the connection of a cancelled statement, so conn is also unusable if running is done.
-	d.pool.put(conn, usable && running.Err() == nil)
+	d.releaseAfter(running, conn, err)
 	return err
+}
+
+// releaseAfter returns conn to the pool after a statement that ran with ctx has ended with err, which may be nil. The
+// pool keeps conn only if it is still usable.
+func (d *database) releaseAfter(ctx context.Context, conn *sql.Conn, err error) {
+	if err != nil && isNotPrimary(err) {
+		// After a failover, conn may still lead to the former primary. End its session, so that no pool lends it again.
+		endSession(ctx, conn)
+		d.pool.put(conn, false)
+		return
+	}
+	usable := leavesConnectionIntact(err) && ctx.Err() == nil // drivers close the connection of a cancelled statement
+	d.pool.put(conn, usable)
+}
+
+// leavesConnectionIntact reports whether a connection still works after a statement that ended with err. That is so
+// after success, and after a failure that the server itself has reported.
+func leavesConnectionIntact(err error) bool {
+	if err == nil {
+		return true
+	}
+	serverAnswered := sqlState(err) != "" || errors.Is(err, sql.ErrNoRows)
+	return serverAnswered && !isBroken(err)
 }
 
 // query runs s once on conn, and scans its result. It prepends the WITH clause that all statements share, and passes

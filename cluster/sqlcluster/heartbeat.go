@@ -48,14 +48,21 @@ func (p *poller) round(m *membership) error {
 			return p.maintainFleet(ctx, m, result)
 		}
 
-		// m is new, was evicted or was marked as unhealthy, so join. The next poll shows whether that has worked: enter
-		// does nothing if a member has called Leave since this poll. m.ctx keeps a stopped member from joining, and
-		// the error is then ignored.
-		if err := m.enter(m.ctx, result.Leaves, p.promised); err != nil && m.isLive() {
+		// m is new, was evicted or was marked as unhealthy. The next poll shows whether joining has worked.
+		if err := m.enterUnlessStopped(result.Leaves, p.promised); err != nil {
 			return err
 		}
 	}
 	return errors.New("could not join yet, since other members keep leaving")
+}
+
+// enterUnlessStopped calls enter with the context of m, which keeps a stopped member from joining. It ignores the error
+// if m has stopped.
+func (m *membership) enterUnlessStopped(leaves int64, interval time.Duration) error {
+	if err := m.enter(m.ctx, leaves, interval); err != nil && m.isLive() {
+		return err
+	}
+	return nil
 }
 
 // maintainFleet does the work for the whole fleet that the result of a poll assigns to m, a healthy member.
@@ -144,15 +151,7 @@ func (p *poller) cache(result pollResult, m *membership, promise time.Duration) 
 	defer p.mu.Unlock()
 	p.promised = promise
 
-	// The history of changed keys may have a gap for three reasons. First, the change log may not reach back to the
-	// last poll.
-	keysUnknown := result.Keys == nil
-	// Second, m may have lost its row by eviction, which deletes its keys without logging them.
-	evicted := m != nil && m.entered && result.Healthy == nil
-	// Third, the server may have a new start time. After a failover, it may lack a commit that only a Load has seen.
-	serverChanged := result.Started != p.started
-
-	if keysUnknown || evicted || serverChanged {
+	if p.mayHaveMissedKeys(result, m) {
 		p.history.restart(result.Record)
 	} else {
 		p.history.advance(result.Record, result.Keys)
@@ -165,6 +164,19 @@ func (p *poller) cache(result pollResult, m *membership, promise time.Duration) 
 		p.active = time.Now() // speeds up the next polls
 	}
 	p.view.update(result)
+}
+
+// mayHaveMissedKeys reports whether keys may have changed since the previous poll without being listed in result. m is
+// the member whose heartbeat the poll has sent, or nil. The caller holds p.mu.
+func (p *poller) mayHaveMissedKeys(result pollResult, m *membership) bool {
+	if result.Keys == nil {
+		return true // the change log does not reach back to the previous poll
+	}
+	if m != nil && m.entered && result.Healthy == nil {
+		return true // m has lost its row by eviction, which deletes its keys without logging them
+	}
+	// After a failover, the server has a new start time, and may lack a commit that only a Load has seen.
+	return result.Started != p.started
 }
 
 // update applies the membership changes from a poll to v.

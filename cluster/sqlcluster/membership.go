@@ -83,20 +83,8 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	// Polls are numbered. Wait for m.firstRound, the first that sends m's heartbeat. While m is not listed, wait for
-	// the poll after the last completed one (p.ended).
-	for round := m.firstRound; ; round = p.ended + 1 {
-		if err := m.check(ctx); err != nil {
-			return nil, err
-		}
-		if err := p.await(ctx, round); err != nil {
-			return nil, err
-		}
-
-		// p.view.healthy has an entry for every member. If m is missing, it was evicted, and the poller rejoins it.
-		if _, listed := p.view.healthy[m.id]; listed {
-			break
-		}
+	if err := m.awaitListed(ctx); err != nil {
+		return nil, err
 	}
 
 	members := make([]cluster.Member, 0, len(p.view.healthy))
@@ -104,6 +92,25 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 		members = append(members, cluster.Member{ID: id, Voter: true, Leader: id == p.view.leader, Healthy: healthy})
 	}
 	return members, nil
+}
+
+// awaitListed waits until a completed poll lists m as a member. If a poll lacks m, then m was evicted, and the poller
+// joins it again. The caller holds the poller's mutex, which is released while waiting.
+func (m *membership) awaitListed(ctx context.Context) error {
+	p := m.poller
+	round := m.firstRound // the number of the first poll that sends m's heartbeat
+	for {
+		if err := m.check(ctx); err != nil {
+			return err
+		}
+		if err := p.await(ctx, round); err != nil {
+			return err
+		}
+		if _, listed := p.view.healthy[m.id]; listed { // the map has an entry for every member
+			return nil
+		}
+		round = p.ended + 1 // the next poll to complete
+	}
 }
 
 // Sync sends a heartbeat now, which brings the view up to date.

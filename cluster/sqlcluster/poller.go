@@ -88,38 +88,49 @@ func (p *poller) loop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.waiters > 0 || p.member.isLive() {
-		// Polls are more frequent soon after this process was active, and slow down to the heartbeat interval
-		// p.promised. p.last is when the last poll began.
-		sinceActivity := p.last.Sub(p.active)
-		untilDue := time.Until(p.last.Add(pollDelay(sinceActivity, p.promised)))
-
-		// Sleep until the next poll is due, unless one is urgent. The state may change meanwhile, so start over then.
-		if untilDue > 0 && !p.urgent {
-			p.mu.Unlock()
-			select {
-			case <-time.After(untilDue):
-			case <-p.wake:
-			}
-			p.mu.Lock()
-			continue
+		if untilDue := p.untilNextPoll(); untilDue > 0 && !p.urgent {
+			p.sleepUnlocked(untilDue)
+			continue // the state may have changed meanwhile
 		}
-
-		// Run a round without holding the lock.
-		p.begun++
-		p.urgent = false
-		p.last = time.Now()
-		member := p.member
-		p.mu.Unlock()
-		err := p.round(member)
-		p.mu.Lock()
-
-		// Wake the callers that wait for it.
-		p.ended = p.begun
-		p.err = err
-		close(p.roundEnd)
-		p.roundEnd = make(chan struct{})
+		p.runRoundUnlocked()
 	}
 	p.running = false
+}
+
+// untilNextPoll returns the time until the next poll is due. Polls are frequent soon after this process was active, and
+// then slow down to the heartbeat interval. The caller holds p.mu.
+func (p *poller) untilNextPoll() time.Duration {
+	lastPoll := p.last
+	sinceActivity := lastPoll.Sub(p.active)
+	return time.Until(lastPoll.Add(pollDelay(sinceActivity, p.promised)))
+}
+
+// sleepUnlocked sleeps for d, or until the poller is woken. The caller holds p.mu, which is released meanwhile.
+func (p *poller) sleepUnlocked(d time.Duration) {
+	p.mu.Unlock()
+	select {
+	case <-time.After(d):
+	case <-p.wake:
+	}
+	p.mu.Lock()
+}
+
+// runRoundUnlocked runs the next round, and wakes the callers that wait for it. The caller holds p.mu, which is
+// released during the round.
+func (p *poller) runRoundUnlocked() {
+	p.begun++
+	p.urgent = false
+	p.last = time.Now()
+	member := p.member
+
+	p.mu.Unlock()
+	err := p.round(member)
+	p.mu.Lock()
+
+	p.ended = p.begun
+	p.err = err
+	close(p.roundEnd)
+	p.roundEnd = make(chan struct{})
 }
 
 // join starts sending the heartbeats of m, until its context is done. It fails if a member has joined before.
@@ -162,24 +173,29 @@ func (p *poller) await(ctx context.Context, round int) error {
 	}
 
 	for p.ended < round { // p.ended is the number of the last completed poll
-		// Register as a waiter, which keeps the polling goroutine running, and wait for the end of its next round.
-		p.waiters++
-		p.startOrWake()
-		roundEnded := p.roundEnd
-		p.mu.Unlock()
-		select {
-		case <-roundEnded:
-		case <-ctx.Done():
-		}
-		p.mu.Lock()
-		p.waiters--
-
+		p.awaitRoundEnd(ctx)
 		if ctx.Err() != nil {
 			p.startOrWake() // lets the goroutine exit if this was the last waiter
 			return context.Cause(ctx)
 		}
 	}
 	return p.err
+}
+
+// awaitRoundEnd waits until a round ends or ctx is done. Meanwhile the caller counts as a waiter, which keeps the
+// polling goroutine running. The caller holds p.mu, which is released while waiting.
+func (p *poller) awaitRoundEnd(ctx context.Context) {
+	p.waiters++
+	p.startOrWake()
+	roundEnded := p.roundEnd
+
+	p.mu.Unlock()
+	select {
+	case <-roundEnded:
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	p.waiters--
 }
 
 // awaitFresh requests an immediate poll of the database, and waits for it. A poll that is already running does not

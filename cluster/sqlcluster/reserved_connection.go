@@ -104,16 +104,20 @@ func (p *pool) get(ctx context.Context) (conn *sql.Conn, err error) {
 		conn.Close() // the application has closed its *sql.DB, so asking that for a connection will fail
 	default:
 	}
+	return p.awaitAny(ctx)
+}
 
-	// Wait for the *sql.DB, or for another statement to release the reserved connection. If the *sql.DB is not full,
-	// give it a head start to provide a connection, and count that attempt in p.busy until get returns.
+// awaitAny waits for a connection from the *sql.DB, or for another statement to release the reserved one. A *sql.DB
+// that is not full gets a head start. p.busy counts the returned connection until put.
+func (p *pool) awaitAny(ctx context.Context) (*sql.Conn, error) {
 	var headStart time.Duration
 	if !p.full() {
 		headStart = dialTime
-		p.busy.Add(1)
+		p.busy.Add(1) // counts the attempt to dial while it lasts
 		defer p.busy.Add(-1)
 	}
-	conn, err = p.await(ctx, headStart)
+
+	conn, err := p.await(ctx, headStart)
 	if err == nil {
 		p.busy.Add(1)
 	}
@@ -198,17 +202,20 @@ func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
 	case result := <-done:
 		return result.conn, result.err
 	case <-ctx.Done():
+		return p.leaveDial(ctx, done, cancel)
 	}
+}
 
-	// ctx is done. Let the attempt continue in the background if there is a free slot in p.late, which limits the
-	// number of such attempts.
+// leaveDial handles a dial that is still running although ctx is done. done gets the dial's result, and cancel aborts
+// it. The dial continues in the background if p.late, which limits the number of such dials, has a free slot.
+// Otherwise leaveDial aborts it, and returns its result, which may still be a connection.
+func (p *pool) leaveDial(ctx context.Context, done chan dialResult, cancel context.CancelFunc) (*sql.Conn, error) {
 	select {
 	case p.late <- struct{}{}:
 		p.busy.Add(1)
 		go p.finishLateDial(done)
 		return nil, ctx.Err()
 	default:
-		// There is no free slot. Cancel the attempt, and return its result, which may still be a connection.
 		cancel()
 		result := <-done
 		return result.conn, result.err
@@ -267,29 +274,32 @@ func (p *pool) put(conn *sql.Conn, usable bool) {
 // cancelled statement, so the cancellation is delayed for as long as heartbeats could get no other connection.
 func (p *pool) extend(ctx context.Context) (context.Context, context.CancelFunc) {
 	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
-
-	// The statement's connection is irreplaceable if all of this holds: p is to reserve a connection for heartbeats,
-	// no reserved connection is free, and the *sql.DB has none left.
-	irreplaceable := func() bool {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return p.keeps() && len(p.kept) == 0 && p.full()
-	}
-
-	// When ctx is done, cancel the statement as soon as its connection is replaceable, or after maxOverrun.
 	stop := context.AfterFunc(ctx, func() {
 		defer cancel()
-		deadline := time.Now().Add(maxOverrun)
-		for irreplaceable() && time.Now().Before(deadline) {
-			if wait.For(extended, 100*time.Millisecond) != nil {
-				return // the statement has finished
-			}
-		}
+		p.awaitOtherConnection(extended)
 	})
 	return extended, func() {
 		stop()
 		cancel()
 	}
+}
+
+// awaitOtherConnection waits while heartbeats could get no connection, but at most for maxOverrun or until ctx is done.
+func (p *pool) awaitOtherConnection(ctx context.Context) {
+	deadline := time.Now().Add(maxOverrun)
+	for p.heartbeatsLackConnection() && time.Now().Before(deadline) {
+		if wait.For(ctx, 100*time.Millisecond) != nil {
+			return
+		}
+	}
+}
+
+// heartbeatsLackConnection reports whether p is to reserve a connection for heartbeats, but no reserved connection is
+// free, and the *sql.DB has none left.
+func (p *pool) heartbeatsLackConnection() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.keeps() && len(p.kept) == 0 && p.full()
 }
 
 // exhausted diagnoses the timeout cause. If the application holds every database connection and this package has none,

@@ -83,23 +83,27 @@ func (h *Hook) call(ctx context.Context, r rule, f func(context.Context) error) 
 
 	// Any other call runs in its own goroutine, so that await can abandon it.
 	outcomes := make(chan outcome, 1)
-	go func() {
-		o := outcome{err: errors.New("the call exited its goroutine")} // stays if f calls runtime.Goexit
-		defer func() {
-			o.panicked = recover()
-			if o.panicked != nil && r.onPanic == panicIsFatal {
-				panic(o.panicked)
-			}
-			if o.panicked != nil {
-				o.stack = debug.Stack()
-			}
-
-			h.end(c)
-			outcomes <- o
-		}()
-		o.err = f(ctx)
-	}()
+	go h.runAbandonable(c, f, outcomes)
 	return c.await(outcomes, began)
+}
+
+// runAbandonable runs f as the hook call c, and sends the outcome, even if f panics or exits its goroutine. If the
+// call's rule makes a panic fatal, the panic continues instead.
+func (h *Hook) runAbandonable(c *call, f func(context.Context) error, outcomes chan<- outcome) {
+	o := outcome{err: errors.New("the call exited its goroutine")} // stays if f calls runtime.Goexit
+	defer func() {
+		o.panicked = recover()
+		if o.panicked != nil && c.rule.onPanic == panicIsFatal {
+			panic(o.panicked)
+		}
+		if o.panicked != nil {
+			o.stack = debug.Stack()
+		}
+
+		h.end(c)
+		outcomes <- o
+	}()
+	o.err = f(c.ctx)
 }
 
 // withLimit returns a context that ends after limit. If ctx ends no later, its cause is kept, which says more.
@@ -121,13 +125,7 @@ type outcome struct {
 // began.
 func (c *call) await(outcomes <-chan outcome, began time.Time) error {
 	limit := c.rule.limit
-
-	// cancelled stays nil, and so never fires, unless the rule is abandonAtOnce. Other hooks may be closing data, so
-	// they get their whole time limit and the grace period, even after a cancellation.
-	var cancelled <-chan struct{}
-	if c.rule.overdue == abandonAtOnce {
-		cancelled = c.ctx.Done()
-	}
+	cancelled := c.abandoningCancellation()
 
 	limitWithGrace := max(limit, limit+Grace) // max guards against an overflow of the sum
 	late := time.NewTimer(limitWithGrace - time.Since(began))
@@ -141,6 +139,16 @@ func (c *call) await(outcomes <-chan outcome, began time.Time) error {
 	case <-late.C:
 		return fmt.Errorf("no answer within %v, so %w", limit.Round(time.Millisecond), ErrAbandoned)
 	}
+}
+
+// abandoningCancellation returns the channel on which a cancellation abandons c. The channel is nil, and so never
+// fires, unless the rule is abandonAtOnce. Other hooks may be closing data, so they get their whole time limit and the
+// grace period, even after a cancellation.
+func (c *call) abandoningCancellation() <-chan struct{} {
+	if c.rule.overdue == abandonAtOnce {
+		return c.ctx.Done()
+	}
+	return nil
 }
 
 // result returns the error of the finished call c, or continues its panic.

@@ -50,24 +50,36 @@ func decodeBareUTF16(b []byte) ([]byte, bool) {
 		return nil, false
 	}
 
-	// The high byte of a Latin character is zero, so the offsets of the zeros show the byte order.
+	order, mostlyLatin := guessUTF16Order(b)
+	if !mostlyLatin {
+		return nil, false
+	}
+
+	text, err := utf.UTF16(order, utf.IgnoreBOM).NewDecoder().Bytes(b)
+	return text, err == nil && isCleanText(text)
+}
+
+// guessUTF16Order returns the byte order of b as UTF-16. The high byte of a Latin character is zero, so the offsets of
+// the zeros show the order. mostlyLatin is false if fewer than half of the characters are Latin.
+func guessUTF16Order(b []byte) (order utf.Endianness, mostlyLatin bool) {
 	var zeros [2]int // at even and at odd offsets
 	for i, c := range b {
 		if c == 0 {
 			zeros[i%2]++
 		}
 	}
-	if max(zeros[0], zeros[1]) < len(b)/4 { // fewer than half of the two-byte characters are Latin
-		return nil, false
-	}
-	order := utf.LittleEndian
+	characters := len(b) / 2
+	mostlyLatin = max(zeros[0], zeros[1]) >= characters/2
 	if zeros[0] > zeros[1] {
-		order = utf.BigEndian
+		return utf.BigEndian, mostlyLatin
 	}
+	return utf.LittleEndian, mostlyLatin
+}
 
-	text, err := utf.UTF16(order, utf.IgnoreBOM).NewDecoder().Bytes(b)
+// isCleanText reports whether decoded text has no invalid character, and no NUL except as trailing padding.
+func isCleanText(text []byte) bool {
 	unpadded := bytes.TrimRight(text, "\x00")
-	return text, err == nil && bytes.IndexByte(unpadded, 0) < 0 && !bytes.ContainsRune(unpadded, utf8.RuneError)
+	return bytes.IndexByte(unpadded, 0) < 0 && !bytes.ContainsRune(unpadded, utf8.RuneError)
 }
 
 // Trimmed normalizes b with [Unix] and trims each line. It keeps blank lines, so that line numbers in errors match the

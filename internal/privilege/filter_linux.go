@@ -42,10 +42,8 @@ func filtered() bool {
 // locked its thread.
 func rehearse(calls []uintptr) (status unix.WaitStatus, err error) {
 	// The child has no Go runtime, so no signal handler may run in it. Block all signals during the fork.
-	var allSignals, oldMask unix.Sigset_t
-	for i := range allSignals.Val {
-		allSignals.Val[i] = ^allSignals.Val[i] // sets every bit
-	}
+	allSignals := fullSignalSet()
+	var oldMask unix.Sigset_t
 	if err := unix.PthreadSigmask(unix.SIG_SETMASK, &allSignals, &oldMask); err != nil {
 		return 0, os.NewSyscallError("sigprocmask", err)
 	}
@@ -61,6 +59,15 @@ func rehearse(calls []uintptr) (status unix.WaitStatus, err error) {
 			return status, os.NewSyscallError("wait4", err)
 		}
 	}
+}
+
+// fullSignalSet returns the set of all signals, in which every bit is set.
+func fullSignalSet() unix.Sigset_t {
+	var set unix.Sigset_t
+	for i := range set.Val {
+		set.Val[i] = ^set.Val[i]
+	}
+	return set
 }
 
 // forkAndCall forks a child that makes the given system calls. The child exits with 1 if a call is denied, and

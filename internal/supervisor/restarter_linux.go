@@ -47,12 +47,12 @@ func scriptOf(pid int) (Restarter, bool) {
 // supervisorOf returns what would restart process pid: its nearest supervisor, systemd, or a container runtime. It
 // returns false if there is none.
 func supervisorOf(ctx context.Context, pid int) (Restarter, bool) {
-	name, supervisorPID, _ := Of(pid) // without a supervisor, these describe the parent
+	name, waiterPID, _ := Of(pid) // the supervisor of pid, or else its parent
 	switch {
 	case name == Supervisord:
-		return Restarter{Name: name, MayRestart: newRetries(supervisorPID).continues}, true
+		return Restarter{Name: name, MayRestart: newRetries(waiterPID).continues}, true
 	case name == OpenRC: // this supervisor exits when it gives up
-		return Restarter{Name: name, MayRestart: whileRunning(supervisorPID)}, true
+		return Restarter{Name: name, MayRestart: whileRunning(waiterPID)}, true
 	case Restarts(name):
 		return Restarter{Name: name, MayRestart: always}, true
 	}
@@ -61,14 +61,19 @@ func supervisorOf(ctx context.Context, pid int) (Restarter, bool) {
 		return unit, true
 	}
 
-	// Look for signs that pid runs in a container. Its restart policy cannot be read, so assume that it restarts.
-	parentHidden := supervisorPID == 0 // a parent outside the PID namespace has the PID 0
-	// An init with PID 1 is no such sign: it belongs to the container of this process, and restarts nothing.
-	underOtherInit := IsInit(name) && supervisorPID != 1
-	if parentHidden || underOtherInit || inOtherNamespace(pid) {
+	// The restart policy of a container cannot be read, so assume that it restarts.
+	if suggestsContainer(name, waiterPID) || inOtherNamespace(pid) {
 		return Restarter{Name: "a container runtime", MayRestart: always}, true
 	}
 	return Restarter{}, false
+}
+
+// suggestsContainer reports whether a process with the given parent seems to run in a container of its own. An init
+// with PID 1 is no such sign: it belongs to the container of the calling process, and restarts nothing.
+func suggestsContainer(parentName string, parentPID int) bool {
+	parentHidden := parentPID == 0 // a parent outside the PID namespace has the PID 0
+	underOtherInit := IsInit(parentName) && parentPID != 1
+	return parentHidden || underOtherInit
 }
 
 // systemdOf returns systemd as the restarter of process pid. It returns false if that process is in no service, or is
@@ -81,11 +86,8 @@ func systemdOf(ctx context.Context, pid int) (Restarter, bool) {
 	}
 	name := "systemd (" + unit.Name + ")"
 
-	// The unit's main process may be pid, or a script or init process that wraps it. Leave out any that waits for the
-	// calling process, because it restarts nothing until the calling process exits.
-	pidAndWrappers := slices.DeleteFunc(wrappersOf(pid), waitsForThisProcess)
-	hasSystemdParent := func(process int) bool { return lookUp(lookUp(process).parent).name == "systemd" }
-	childOfSystemd := slices.ContainsFunc(pidAndWrappers, hasSystemdParent)
+	candidates := mainProcessCandidates(pid)
+	childOfSystemd := slices.ContainsFunc(candidates, hasSystemdParent)
 
 	props, err := unit.Properties(ctx, "LoadState,MainPID")
 	if err != nil || props["LoadState"] != "loaded" {
@@ -94,15 +96,26 @@ func systemdOf(ctx context.Context, pid int) (Restarter, bool) {
 		return Restarter{Name: name, MayRestart: always}, childOfSystemd
 	}
 
-	// The unit runs pid if its main process is pid or a wrapper. If it has no main process, it is enough that systemd
-	// is the parent of one of them.
+	// The unit runs pid if its main process is a candidate. Without a main process, systemd as a parent is enough.
 	mainPID, _ := strconv.Atoi(props["MainPID"])
-	runsPID := slices.Contains(pidAndWrappers, mainPID) || (mainPID == 0 && childOfSystemd)
+	runsPID := slices.Contains(candidates, mainPID) || (mainPID == 0 && childOfSystemd)
 	if !runsPID {
 		return Restarter{}, false
 	}
 	mayRestart := func(ctx context.Context) bool { return !unit.atRest(ctx) }
 	return Restarter{Name: name, Unit: unit, MayRestart: mayRestart}, true
+}
+
+// mainProcessCandidates returns the processes that could be the main process of a unit that restarts pid: pid itself,
+// and the scripts and init processes that wrap it. Any that waits for the calling process is left out, because it
+// restarts nothing until the calling process exits.
+func mainProcessCandidates(pid int) []int {
+	return slices.DeleteFunc(wrappersOf(pid), waitsForThisProcess)
+}
+
+// hasSystemdParent reports whether the parent of process pid is systemd.
+func hasSystemdParent(pid int) bool {
+	return lookUp(lookUp(pid).parent).name == "systemd"
 }
 
 // wrappersOf returns pid, followed by the unbroken line of scripts and init processes above it.

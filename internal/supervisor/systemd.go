@@ -29,25 +29,30 @@ func UnitOf(cgroup string) Unit {
 			continue
 		}
 
-		var unit Unit
-		inUser := false
-		for part := range strings.SplitSeq(f[2], "/") {
-			switch {
-			case !strings.HasSuffix(part, ".service"):
-				// A slice, a scope, or a group within a service.
-			case strings.HasPrefix(part, "user@"):
-				// A user's service manager. Only a service below it counts.
-				inUser = true
-				unit = Unit{}
-			default:
-				unit = Unit{Name: part, User: inUser}
-			}
-		}
-		if unit.Name != "" {
+		if unit := innermostService(f[2]); unit.Name != "" {
 			return unit
 		}
 	}
 	return Unit{}
+}
+
+// innermostService returns the last service in the path of a control group, or the zero Unit. A user's service manager
+// does not count, but a service below it does.
+func innermostService(path string) Unit {
+	var unit Unit
+	inUser := false
+	for part := range strings.SplitSeq(path, "/") {
+		switch {
+		case !strings.HasSuffix(part, ".service"):
+			// A slice, a scope, or a group within a service.
+		case strings.HasPrefix(part, "user@"): // a user's service manager
+			inUser = true
+			unit = Unit{}
+		default:
+			unit = Unit{Name: part, User: inUser}
+		}
+	}
+	return unit
 }
 
 // Properties runs systemctl show, and returns the properties of u with the given comma-separated names.

@@ -64,22 +64,9 @@ func (c *call) beginInspection() *inspection {
 		return nil
 	}
 
-	// Each route claims at most one response per second for inspection. This response may have been claimed already,
-	// because it begins a second time after an empty ReadFrom.
-	claimed := c.inspection != nil
-	contentLimit := baselineBytes // how much JSON or gzip data to capture
-	for table, r := range c.routes {
-		if r == nil {
-			continue
-		}
-		if r.claimInspection() {
-			claimed = true
-		}
-		if table > 0 { // the route belongs to a view, whose comparison with a baseline needs more of the body
-			contentLimit = comparedBytes
-		}
-	}
-	if !claimed {
+	alreadyClaimed := c.inspection != nil // a response begins a second time after an empty ReadFrom
+	newlyClaimed := c.claimForInspection()
+	if !alreadyClaimed && !newlyClaimed {
 		return nil
 	}
 
@@ -93,9 +80,32 @@ func (c *call) beginInspection() *inspection {
 	case isFramed(i.mediaType) && i.encoding == "":
 		i.limit = frameBytes
 	case i.mayBeJSON(), i.encoding == "gzip":
-		i.limit = contentLimit
+		i.limit = c.contentCaptureLimit()
 	}
 	return i
+}
+
+// claimForInspection offers the response to each of its routes, and reports whether any has claimed it. A route claims
+// at most one response per second.
+func (c *call) claimForInspection() bool {
+	claimed := false
+	for _, r := range c.routes {
+		if r != nil && r.claimInspection() {
+			claimed = true
+		}
+	}
+	return claimed
+}
+
+// contentCaptureLimit returns how many bytes of a JSON or gzip body to capture. A route that belongs to a view needs
+// more of them, for the comparison with a baseline.
+func (c *call) contentCaptureLimit() int {
+	for table, r := range c.routes {
+		if r != nil && table > 0 { // table 0 has the Meter's own routes, and the others belong to views
+			return comparedBytes
+		}
+	}
+	return baselineBytes
 }
 
 // flushInspection ends the inspection of a stream, which may never end, unless more of a JSON body is likely to follow.
@@ -192,18 +202,23 @@ func (i *inspection) reduce() *Outline {
 		return o
 	}
 
-	// Without a declared media type, guess it from the body, as net/http does.
 	mediaType := i.mediaType
 	if mediaType == "" {
-		mediaType = withoutParameters(http.DetectContentType(body))
-		o.Untyped = mediaType == "text/plain" || mediaType == "application/octet-stream"
-
-		// The type remains open if none was found, and more of the body might have shown it.
-		sniffedTooLittle := i.unfinished && len(body) < sniffBytes
-		o.HidesType = o.Untyped && sniffedTooLittle && len(keys) == 0
+		mediaType = i.guessMediaType(o, body, keys)
 	}
 	o.Traits = append([]Trait{HasBody, typeTrait(mediaType)}, keys...)
 	return o
+}
+
+// guessMediaType returns the media type that net/http would give to body, whose JSON keys are keys. It notes in o if no
+// specific type was found, and if more of the body might have shown one.
+func (i *inspection) guessMediaType(o *Outline, body []byte, keys []Trait) string {
+	mediaType := withoutParameters(http.DetectContentType(body))
+	o.Untyped = mediaType == "text/plain" || mediaType == "application/octet-stream"
+
+	sniffedTooLittle := i.unfinished && len(body) < sniffBytes
+	o.HidesType = o.Untyped && sniffedTooLittle && len(keys) == 0
+	return mediaType
 }
 
 // isCut reports whether the response may continue after body, which is its decoded start.

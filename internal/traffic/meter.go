@@ -179,24 +179,7 @@ func (m *Meter) Watch(v View, watched Routes) {
 		return
 	}
 
-	routes := map[string]*route{}
-	for _, name := range watched.Names {
-		addRoute(routes, name)
-	}
-
-	// Configure each route. watched.Prefixes is set if the other process has an older library version, which names
-	// routes by path prefix and judges requests only by their status.
-	oldTable := m.tables[1+v].Load()
-	sameNaming := oldTable != nil && oldTable.prefixes == watched.Prefixes
-	for name, route := range routes {
-		route.byStatus = watched.Prefixes
-		route.mayExpire = slices.Contains(watched.MayExpire, name)
-		if sameNaming && oldTable.routes[name] != nil {
-			// The view already has this route. Keep the existing one, with its open streams and its settings.
-			routes[name] = oldTable.routes[name]
-		}
-		routes[name].ignoreDelivery.Store(watched.IgnoreDelivery)
-	}
+	routes := m.routesToWatch(v, watched)
 
 	unmatched := newRoute() // counts the requests that match no route
 	unmatched.byStatus = watched.Prefixes
@@ -205,6 +188,27 @@ func (m *Meter) Watch(v View, watched Routes) {
 	t := newTable(routes, unmatched)
 	t.prefixes = watched.Prefixes
 	m.tables[1+v].Store(t)
+}
+
+// routesToWatch returns the routes of watched by name, for the view v. A route that the view already has is kept, with
+// its open streams and its settings, unless the naming scheme has changed. The caller holds m.reader.
+func (m *Meter) routesToWatch(v View, watched Routes) map[string]*route {
+	routes := map[string]*route{}
+	for _, name := range watched.Names {
+		addRoute(routes, name)
+	}
+
+	oldTable := m.tables[1+v].Load()
+	sameNaming := oldTable != nil && oldTable.prefixes == watched.Prefixes
+	for name, route := range routes {
+		route.byStatus = watched.Prefixes // older library versions name routes by prefix, and judge only the status
+		route.mayExpire = slices.Contains(watched.MayExpire, name)
+		if sameNaming && oldTable.routes[name] != nil {
+			routes[name] = oldTable.routes[name]
+		}
+		routes[name].ignoreDelivery.Store(watched.IgnoreDelivery)
+	}
+	return routes
 }
 
 // Disable turns the Meter off permanently. Handlers then get net/http's ResponseWriter unwrapped.
@@ -287,18 +291,22 @@ func (m *Meter) Request(name string) (done func(error)) {
 		}
 		m.tickets.Put(ticket)
 		m.jobs.Add(-1)
-
-		res := failed
-		if err == nil {
-			res = good
-		} else if errors.Is(err, fs.ErrInvalid) {
-			res = rejected
-		}
-		request := begun // changing begun itself would move it to the heap
-
-		// There is no HTTP status and no router, so res is also the result by status, and the pattern is empty.
-		request.end(res, res, "", request.age())
+		begun.endJob(err)
 	}
+}
+
+// endJob counts the end of a request that is not HTTP, whose error is err. The receiver is a copy, so that the caller's
+// value need not move to the heap.
+func (p pending) endJob(err error) {
+	res := failed
+	if err == nil {
+		res = good
+	} else if errors.Is(err, fs.ErrInvalid) {
+		res = rejected
+	}
+
+	// There is no HTTP status and no router, so res is also the result by status, and the pattern is empty.
+	p.end(res, res, "", p.age())
 }
 
 // MayLackRoutes makes the status 501 a rejection on routes that this process has never served, because clients may still

@@ -130,22 +130,12 @@ func (p *port) accept(config *tls.Config) {
 	}
 }
 
-// startHandshake begins the TLS handshake of c in the background, or closes c if the port is closed. If too many
-// handshakes are pending, it aborts the oldest, so that idle clients cannot lock members out.
+// startHandshake begins the TLS handshake of c in the background, or closes c if the port is closed.
 func (p *port) startHandshake(c net.Conn, config *tls.Config) {
-	p.mu.Lock()
-	if p.conns == nil { // the port is closed
-		p.mu.Unlock()
+	if !p.admitHandshake(c) {
 		c.Close()
 		return
 	}
-	p.conns[c] = struct{}{}
-	if len(p.handshaking) >= maxHandshakes {
-		p.handshaking[0].Close() // makes the oldest handshake fail
-		p.handshaking = p.handshaking[1:]
-	}
-	p.handshaking = append(p.handshaking, c)
-	p.mu.Unlock()
 
 	started := p.tasks.run(func() { p.handshake(c, config) })
 	if !started { // the port has been closed meanwhile
@@ -153,6 +143,23 @@ func (p *port) startHandshake(c net.Conn, config *tls.Config) {
 		p.forget(c)
 		c.Close()
 	}
+}
+
+// admitHandshake registers c as a connection with a pending handshake, or returns false if the port is closed. If too
+// many handshakes are pending, it aborts the oldest, so that idle clients cannot lock members out.
+func (p *port) admitHandshake(c net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.conns == nil { // the port is closed
+		return false
+	}
+	p.conns[c] = struct{}{}
+	if len(p.handshaking) >= maxHandshakes {
+		p.handshaking[0].Close() // makes the oldest handshake fail
+		p.handshaking = p.handshaking[1:]
+	}
+	p.handshaking = append(p.handshaking, c)
+	return true
 }
 
 // handshake authenticates an incoming connection, and passes it to the handler of the negotiated protocol.
@@ -260,25 +267,29 @@ func (p *port) stop(ctx context.Context) error {
 
 	// Interrupt the pending Accept, with a deadline in the past or else by closing the listener.
 	l, hasDeadline := p.listener.(interface{ SetDeadline(time.Time) error })
-	var err error
-	if hasDeadline {
-		err = l.SetDeadline(time.Unix(1, 0))
-	} else {
-		err = p.listener.Close()
+	if !hasDeadline {
+		return p.interruptAccept(ctx, p.listener.Close)
 	}
-	if err != nil && !errors.Is(err, net.ErrClosed) {
+	expire := func() error { return l.SetDeadline(time.Unix(1, 0)) }
+	if err := p.interruptAccept(ctx, expire); err != nil {
 		return err
 	}
+	l.SetDeadline(time.Time{}) // clears the deadline for the next user; fails only on a closed listener
+	return nil
+}
 
+// interruptAccept calls interrupt to end the pending Accept, and waits until the accept loop has exited. A listener
+// that is already closed is no error.
+func (p *port) interruptAccept(ctx context.Context, interrupt func() error) error {
+	if err := interrupt(); err != nil && !errors.Is(err, net.ErrClosed) {
+		return err
+	}
 	select {
-	case <-p.accepted: // the accept loop has exited
+	case <-p.accepted:
+		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	if hasDeadline {
-		l.SetDeadline(time.Time{}) // clears the deadline for the next user; fails only on a closed listener
-	}
-	return nil
 }
 
 // closeConns closes all connections, and aborts current and future dials.

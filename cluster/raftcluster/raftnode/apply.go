@@ -124,32 +124,48 @@ func (n *Node) callLeader(ctx context.Context, kind byte, body []byte) (answer r
 
 		leaderChanged := n.member.LeaderChanged()
 		got, err := n.attempt(ctx, kind, body)
-		switch {
-		case err != nil:
-			// Only a failure to dial proves that the call was not sent.
-			var notSent *dialError
-			if !errors.As(err, &notSent) {
-				unsure = true
-			}
-			lastErr = err
-		case got.status == replyDone, got.status == replyFailed:
+		if err == nil && (got.status == replyDone || got.status == replyFailed) {
 			return got, unsure, nil
-		case got.status == replyUnknown:
+		}
+		if mayHaveTakenEffect(got, err) {
 			unsure = true
-			lastErr = errors.New(string(got.body))
-		default: // replyNotLeader: the call has had no effect
-			lastErr = errors.New("there is no leader")
 		}
+		lastErr = attemptFailure(got, err)
+		n.pauseBeforeRetry(ctx, attempt, leaderChanged)
+	}
+}
 
-		// Retry after a delay with jitter, or as soon as the leader changes. If ctx is done or the node closes, the
-		// next iteration returns the error.
-		pause := backoff.Delay(attempt, minRetryDelay, maxRetryDelay)
-		select {
-		case <-leaderChanged:
-		case <-n.after(pause + mathrand.N(pause)):
-		case <-ctx.Done():
-		case <-n.port.ctx.Done():
-		}
+// mayHaveTakenEffect reports whether the leader may have carried out a call whose attempt has failed, with err or else
+// with the reply got. Among errors, only a failure to dial proves that the call was not sent.
+func mayHaveTakenEffect(got reply, err error) bool {
+	if err != nil {
+		var notSent *dialError
+		return !errors.As(err, &notSent)
+	}
+	return got.status == replyUnknown
+}
+
+// attemptFailure returns why an attempt to call the leader has failed: err, or else the meaning of the reply got.
+func attemptFailure(got reply, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case got.status == replyUnknown:
+		return errors.New(string(got.body))
+	default: // replyNotLeader
+		return errors.New("there is no leader")
+	}
+}
+
+// pauseBeforeRetry waits for a delay with jitter that grows with attempt. It returns early if the leader changes, ctx
+// is done, or the node closes.
+func (n *Node) pauseBeforeRetry(ctx context.Context, attempt int, leaderChanged <-chan struct{}) {
+	pause := backoff.Delay(attempt, minRetryDelay, maxRetryDelay)
+	select {
+	case <-leaderChanged:
+	case <-n.after(pause + mathrand.N(pause)):
+	case <-ctx.Done():
+	case <-n.port.ctx.Done():
 	}
 }
 

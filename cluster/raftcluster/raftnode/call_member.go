@@ -116,14 +116,8 @@ func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error)
 		if pooled == nil {
 			break
 		}
-
-		// A goroutine reads from each idle connection, to notice if the peer closes it. Interrupt that read with an
-		// expired deadline, and wait until the goroutine has set pooled.alive.
-		pooled.SetReadDeadline(time.Unix(1, 0))
-		<-pooled.watchDone
-
-		usable := pooled.alive && !hasPendingInput(pooled.raw) && pooled.addr == to.Address
-		if usable && pooled.SetReadDeadline(time.Time{}) == nil {
+		pooled.endWatch()
+		if pooled.reusableFor(to.Address) && pooled.SetReadDeadline(time.Time{}) == nil {
 			return pooled, nil
 		}
 		pooled.Close()
@@ -134,6 +128,18 @@ func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error)
 		return nil, err
 	}
 	return &callConn{conn: conn, r: bufio.NewReader(conn), addr: to.Address}, nil
+}
+
+// endWatch stops the goroutine that reads from the idle connection to notice if the peer closes it. It interrupts that
+// read with an expired deadline, which the caller must clear, and waits until the goroutine has set c.alive.
+func (c *callConn) endWatch() {
+	c.SetReadDeadline(time.Unix(1, 0))
+	<-c.watchDone
+}
+
+// reusableFor reports, after endWatch, whether c is still open, has no unread input, and leads to addr.
+func (c *callConn) reusableFor(addr raft.ServerAddress) bool {
+	return c.alive && !hasPendingInput(c.raw) && c.addr == addr
 }
 
 // takeIdle removes the newest idle connection to the member id from the pool. It returns nil if there is none.
@@ -154,32 +160,39 @@ func (c *caller) takeIdle(id raft.ServerID) *callConn {
 // keep returns conn to the pool, and starts a goroutine that drops conn if the peer closes it. Without that goroutine,
 // a member's restart would fail the next call, with an unknown outcome.
 func (c *caller) keep(conn *callConn) {
-	// Reset the fields through which the goroutine and the next user of conn coordinate. The read deadline limits how
-	// long conn stays idle.
-	conn.watchDone = make(chan struct{})
-	conn.taken = false
-	conn.alive = false
-	conn.SetReadDeadline(time.Now().Add(idleTime))
-
-	c.mu.Lock()
-	addedToPool := !c.closed && len(c.idle[conn.id]) < idleCalls
-	if addedToPool {
-		c.idle[conn.id] = append(c.idle[conn.id], conn)
-	}
-	c.mu.Unlock()
-
-	// tasks.run starts the goroutine, unless the node is closing.
-	if addedToPool && c.port.tasks.run(func() { c.watch(conn) }) {
+	conn.resetForIdle()
+	if !c.addIdle(conn) {
+		c.drop(conn)
+		conn.Close()
 		return
 	}
 
-	// The pool is full, or the node is closing.
-	c.drop(conn)
-	conn.Close()
-	if addedToPool {
-		// A call may have taken conn from the pool already, and be waiting for the goroutine that never started.
-		close(conn.watchDone)
+	started := c.port.tasks.run(func() { c.watch(conn) })
+	if !started { // the node is closing
+		c.drop(conn)
+		conn.Close()
+		close(conn.watchDone) // a call may have taken conn already, and be waiting for the goroutine
 	}
+}
+
+// resetForIdle resets the fields through which the watching goroutine and the next user of c coordinate. It also limits
+// how long c stays idle.
+func (c *callConn) resetForIdle() {
+	c.watchDone = make(chan struct{})
+	c.taken = false
+	c.alive = false
+	c.SetReadDeadline(time.Now().Add(idleTime))
+}
+
+// addIdle adds conn to the pool. It returns false if the pool is closed or full.
+func (c *caller) addIdle(conn *callConn) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || len(c.idle[conn.id]) >= idleCalls {
+		return false
+	}
+	c.idle[conn.id] = append(c.idle[conn.id], conn)
+	return true
 }
 
 // watch blocks until the idle connection l is taken from the pool, times out, or is closed by the peer. It closes l

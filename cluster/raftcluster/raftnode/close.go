@@ -52,12 +52,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	}
 	n.port.closeConns()
 	n.caller.close()
-	if n.peers != nil {
-		if err := n.peers.Close(); !errors.Is(err, http.ErrServerClosed) {
-			errs.add("peers", err)
-		}
-		n.client.CloseIdleConnections()
-	}
+	n.closePeerHTTP(&errs)
 
 	// Wait for raft, and then for the goroutines that serve the connections.
 	raftStopped := true
@@ -76,6 +71,18 @@ func (n *Node) shutdown(ctx context.Context) error {
 		errs.await(ctx, "store", n.store.Close)
 	}
 	return errors.Join(errs...)
+}
+
+// closePeerHTTP closes the HTTP server for other members and the idle connections to them, if that server was started.
+// It adds a failure to errs.
+func (n *Node) closePeerHTTP(errs *stopErrors) {
+	if n.peers == nil {
+		return
+	}
+	if err := n.peers.Close(); !errors.Is(err, http.ErrServerClosed) {
+		errs.add("peers", err)
+	}
+	n.client.CloseIdleConnections()
 }
 
 // stopErrors collects the failures of a shutdown, which continues after each of them.

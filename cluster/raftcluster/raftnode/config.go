@@ -104,13 +104,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Advertise == "" {
 		c.Advertise = c.Listener.Addr().String()
 	}
-	host, _, err := net.SplitHostPort(c.Advertise)
-	if err != nil {
-		return c, fmt.Errorf("Config.Advertise: %w", err)
-	}
-	if host == "" || net.ParseIP(host).IsUnspecified() {
-		return c, fmt.Errorf("Config.Advertise: other members cannot dial %s: name an address of this host: %w",
-			c.Advertise, fs.ErrInvalid)
+	if err := checkAdvertised(c.Advertise); err != nil {
+		return c, err
 	}
 
 	isLocal := func(s raft.Server) bool { return string(s.ID) == c.ID }
@@ -125,13 +120,36 @@ func (c Config) withDefaults() (Config, error) {
 		c.Logger = hclog.Default().Named("raftnode")
 	}
 
-	// Change only a copy of the application's raft configuration.
+	raftConfig, err := c.raftConfigForNode()
+	if err != nil {
+		return c, err
+	}
+	c.Raft = raftConfig
+	return c, nil
+}
+
+// checkAdvertised returns an error unless addr is a host and port that other members can dial.
+func checkAdvertised(addr string) error {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return fmt.Errorf("Config.Advertise: %w", err)
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		return fmt.Errorf("Config.Advertise: other members cannot dial %s: name an address of this host: %w",
+			addr, fs.ErrInvalid)
+	}
+	return nil
+}
+
+// raftConfigForNode returns a copy of the application's raft configuration, or raft's default one, with the node's ID
+// and logger filled in.
+func (c Config) raftConfigForNode() (*raft.Config, error) {
 	raftConfig := raft.DefaultConfig()
 	if c.Raft != nil {
 		*raftConfig = *c.Raft
 	}
 	if raftConfig.NoSnapshotRestoreOnStart {
-		return c, fmt.Errorf("Config.Raft.NoSnapshotRestoreOnStart: "+
+		return nil, fmt.Errorf("Config.Raft.NoSnapshotRestoreOnStart: "+
 			"the upgrade record and the list of applied commands would be lost at each restart: "+
 			"leave it unset, and have FSM.Restore skip what it already has: %w", fs.ErrInvalid)
 	}
@@ -139,8 +157,7 @@ func (c Config) withDefaults() (Config, error) {
 	if raftConfig.Logger == nil {
 		raftConfig.Logger = c.Logger.Named("raft")
 	}
-	c.Raft = raftConfig
-	return c, nil
+	return raftConfig, nil
 }
 
 // checkRequired returns an error that names every required field that is not set.

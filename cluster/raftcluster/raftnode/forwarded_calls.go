@@ -12,48 +12,58 @@ import (
 // current call is cancelled.
 func (n *Node) answerCalls(c *conn) {
 	defer c.Close()
-	reader := bufio.NewReader(c)
-
-	// startPeek starts a goroutine that waits for the next byte or a disconnect, and then sends the result to peeked.
-	// Until then, nothing else may use reader. startPeek returns false if the node is closing.
-	peeked := make(chan error, 1)
-	startPeek := func(onDisconnect func()) bool {
-		return n.port.tasks.run(func() {
-			_, err := reader.Peek(1)
-			if err != nil {
-				onDisconnect()
-			}
-			peeked <- err
-		})
-	}
+	input := &callInput{reader: bufio.NewReader(c), peeked: make(chan error, 1)}
 
 	c.SetReadDeadline(time.Now().Add(2 * idleTime))
-	if !startPeek(func() {}) { // there is no call to cancel yet
+	if !n.startPeek(input, func() {}) { // there is no call to cancel yet
 		return
 	}
 	for {
-		if err := <-peeked; err != nil { // waits for the first byte of the next call
+		if err := <-input.peeked; err != nil { // waits for the first byte of the next call
 			return
 		}
-		kind, body, ok := n.readAuthorisedCall(c, reader)
+		kind, body, ok := n.readAuthorisedCall(c, input.reader)
 		if !ok {
 			return
 		}
-
-		// Serve the call. Meanwhile, peek for the next call, so that a disconnect cancels this one.
-		ctx, cancel := context.WithCancel(n.port.ctx)
-		if !startPeek(cancel) {
-			cancel()
+		answer, ok := n.answerWhileConnected(input, kind, body)
+		if !ok {
 			return
 		}
-		answer := n.answer(ctx, kind, body)
-		cancel()
-
 		if err := n.writeAnswer(c, answer); err != nil {
 			return
 		}
 		c.SetReadDeadline(time.Now().Add(2 * idleTime))
 	}
+}
+
+// A callInput is the incoming side of a connection on which another member sends calls.
+type callInput struct {
+	reader *bufio.Reader
+	peeked chan error // gets nil when the next call begins, or an error when the caller disconnects
+}
+
+// startPeek starts a goroutine that waits for the next byte or a disconnect, and then sends the result to input.peeked.
+// Until then, nothing else may use input.reader. startPeek returns false if the node is closing.
+func (n *Node) startPeek(input *callInput, onDisconnect func()) bool {
+	return n.port.tasks.run(func() {
+		_, err := input.reader.Peek(1)
+		if err != nil {
+			onDisconnect()
+		}
+		input.peeked <- err
+	})
+}
+
+// answerWhileConnected serves one call. Meanwhile it peeks for the next call, so that a disconnect cancels this one. It
+// returns false if the node is closing.
+func (n *Node) answerWhileConnected(input *callInput, kind byte, body []byte) (reply, bool) {
+	ctx, cancel := context.WithCancel(n.port.ctx)
+	defer cancel()
+	if !n.startPeek(input, cancel) {
+		return reply{}, false
+	}
+	return n.answer(ctx, kind, body), true
 }
 
 // readAuthorisedCall reads one call from reader, the buffered input of c. If the call is incomplete or the caller is no

@@ -80,16 +80,22 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return f.applyApp(l)
 	}
 
-	// The entry is of an unknown kind. f.foreign holds the unknown kinds that have already been logged.
+	f.logUnknownKind(l)
+	return errUnknownEntry
+}
+
+// logUnknownKind logs that the entry l is of an unknown kind, unless that kind has been logged before.
+func (f *fsm) logUnknownKind(l *raft.Log) {
 	var tag byte
 	if len(l.Data) > 0 {
 		tag = l.Data[0]
 	}
-	if !f.foreign[tag] {
-		f.foreign[tag] = true
-		f.log.Error("an entry of the log is of a kind that this binary does not know: it has no effect here; run the same binary on all members before new kinds are written", "index", l.Index, "kind", tag)
+	if f.foreign[tag] {
+		return
 	}
-	return errUnknownEntry
+	f.foreign[tag] = true
+	f.log.Error("an entry of the log is of a kind that this binary does not know: it has no effect here; "+
+		"run the same binary on all members before new kinds are written", "index", l.Index, "kind", tag)
 }
 
 // applyApp applies an application entry at most once. A duplicate gets the cached outcome, and an entry too old to
