@@ -88,19 +88,9 @@ func declaredDigest(r *http.Request) (archive.Digest, error) {
 		}
 	}
 
-	// A dictionary of byte sequences between colons (RFC 9530, 2; RFC 8941, 3.2).
-	// Algorithms that we do not know are to be ignored.
-	dictionary := strings.Join(r.Header.Values("Content-Digest"), ",")
-	for field := range strings.SplitSeq(dictionary, ",") {
-		name, value, _ := strings.Cut(strings.TrimSpace(field), "=")
-		if !strings.EqualFold(name, "sha-256") {
-			continue
-		}
-
-		value, _, _ = strings.Cut(value, ";") // drop the parameters
-		inner, opened := strings.CutPrefix(strings.TrimSpace(value), ":")
-		inner, closed := strings.CutSuffix(inner, ":")
-		if !opened || !closed {
+	for _, value := range sha256ValuesOfContentDigest(r.Header) {
+		inner, enclosed := cutColons(value)
+		if !enclosed {
 			return "", badRequest("Content-Digest is %q, which is not a SHA-256 digest", value)
 		}
 		raw, err := base64.StdEncoding.DecodeString(inner)
@@ -109,4 +99,26 @@ func declaredDigest(r *http.Request) (archive.Digest, error) {
 		}
 	}
 	return found, nil
+}
+
+// sha256ValuesOfContentDigest returns the sha-256 values in the Content-Digest header, without their parameters. The
+// header is a dictionary (RFC 8941, 3.2), in which unknown algorithms are to be ignored (RFC 9530, 2).
+func sha256ValuesOfContentDigest(header http.Header) []string {
+	var values []string
+	dictionary := strings.Join(header.Values("Content-Digest"), ",")
+	for field := range strings.SplitSeq(dictionary, ",") {
+		name, withParameters, _ := strings.Cut(strings.TrimSpace(field), "=")
+		if strings.EqualFold(name, "sha-256") {
+			value, _, _ := strings.Cut(withParameters, ";")
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+// cutColons returns value without the colons that enclose a byte sequence in RFC 8941, and whether both were present.
+func cutColons(value string) (inner string, enclosed bool) {
+	rest, opened := strings.CutPrefix(strings.TrimSpace(value), ":")
+	inner, closed := strings.CutSuffix(rest, ":")
+	return inner, opened && closed
 }

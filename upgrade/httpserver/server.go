@@ -200,17 +200,22 @@ func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener,
 		config.Certificates = []tls.Certificate{pair}
 		srv.TLSConfig = config
 
-		// The next start needs these files too, so they are reread before a restart.
-		certPath := service.Absolute(certFile)
-		keyPath := service.Absolute(keyFile)
-		rereads = append(rereads, func() error {
-			_, err := certfile.Pair(certPath, keyPath)
-			return err
-		})
+		rereads = append(rereads, rereadOfCertificate(certFile, keyFile))
 	}
 
 	accept := func() error { return srv.ServeTLS(l, "", "") } // the certificate is in srv.TLSConfig
 	return s.serve(ctx, srv, accept, "https://"+hostOf(l), rereads...)
+}
+
+// rereadOfCertificate returns a function that checks, before a restart, that the next start could still load the
+// certificate and its key.
+func rereadOfCertificate(certFile, keyFile string) func() error {
+	certPath := service.Absolute(certFile)
+	keyPath := service.Absolute(keyFile)
+	return func() error {
+		_, err := certfile.Pair(certPath, keyPath)
+		return err
+	}
 }
 
 // hostOf returns the host and port of l for a URL. It uses localhost if l has no specific IP address.

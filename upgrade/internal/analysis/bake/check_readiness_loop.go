@@ -128,13 +128,17 @@ func (m *Monitor) tickBakeTime(ctx context.Context, bake journal.Bake, state *ti
 	}
 	m.notify(ctx)
 
-	// The bake time ends when no time is left. A current period of unreadiness extends it, to see whether the binary
-	// recovers, until that period has lasted twice the limit.
-	awaitsRecovery := state.streak.total != 0 && state.streak.total <= 2*state.unreadyLimit
+	awaitsRecovery := state.awaitsRecovery()
 	latest := m.bake()
 	if m.upToDate(latest).Left <= 0 && !awaitsRecovery {
 		m.finish(latest)
 	}
+}
+
+// awaitsRecovery reports whether a current period of unreadiness extends the bake time, to see whether the binary
+// recovers. It does so until that period has lasted twice the limit.
+func (s *tickState) awaitsRecovery() bool {
+	return s.streak.total != 0 && s.streak.total <= 2*s.unreadyLimit
 }
 
 // findSymptoms checks the binary's readiness, adds the result to state, and returns what is wrong on this member.
@@ -190,14 +194,7 @@ func (m *Monitor) checkReady(ctx context.Context, bake journal.Bake, streak *unr
 		return
 	}
 
-	if streak.cause == nil {
-		// This is the first failure, so the time since the last tick does not count. A nanosecond marks the streak as
-		// begun.
-		elapsed = time.Nanosecond
-	}
-	streak.cause = readyErr
-	streak.total += elapsed
-	streak.blamable += elapsed
+	streak.addFailure(readyErr, elapsed)
 
 	// If the cluster's shared record is unreadable too, the time so far is not blamed on the release.
 	ctx, cancel := wait.Within(ctx, limits.ReadyTimeout)
@@ -205,6 +202,17 @@ func (m *Monitor) checkReady(ctx context.Context, bake journal.Bake, streak *unr
 	if _, err := m.c.Record.Revision(ctx); err != nil {
 		streak.blamable = 0
 	}
+}
+
+// addFailure extends the streak by a failed check, which came elapsed after the previous check. The time before the
+// first failure does not count, so that one adds only a nanosecond, which marks the streak as begun.
+func (s *unreadyStreak) addFailure(cause error, elapsed time.Duration) {
+	if s.cause == nil {
+		elapsed = time.Nanosecond
+	}
+	s.cause = cause
+	s.total += elapsed
+	s.blamable += elapsed
 }
 
 // fault returns why the release has failed its bake time on this member, or "" if it has not.

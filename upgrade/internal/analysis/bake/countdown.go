@@ -22,11 +22,8 @@ func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 			b.Running = true
 		}
 
-		// Lapses is the latest end of the observation. During the run, and in a watch (an observation without a bake
-		// time), it is postponed once a minute.
-		lapsesMoves := inRun || b.IsWatch()
-		if lapsesMoves && newLapses.Sub(b.Lapses) > time.Minute {
-			b.Lapses = newLapses
+		if inRun || b.IsWatch() { // a watch is an observation without a bake time
+			postponeLapse(b, newLapses)
 		}
 
 		if inRun && !b.IsWatch() { // the whole bake time is still ahead
@@ -35,6 +32,14 @@ func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 			b.Left -= toSave
 		}
 	})
+}
+
+// postponeLapse moves the latest end of the observation b to newEnd. To limit writes to the journal, it does so only in
+// steps of more than a minute.
+func postponeLapse(b *journal.Bake, newEnd time.Time) {
+	if newEnd.Sub(b.Lapses) > time.Minute {
+		b.Lapses = newEnd
+	}
 }
 
 // collectSpent accumulates elapsed in memory, to limit writes to the journal. Once the sum is worth a write, it returns
@@ -110,9 +115,7 @@ func (m *Monitor) finish(bake journal.Bake) {
 	m.edit(bake, func(b *journal.Bake) {
 		switch {
 		case b.Failed == "" && !b.IsWatch():
-			// The bake time has passed without a rollback, and a watch follows.
-			b.Left = min(b.Left, 0) - b.Time // in a watch, Left is the time since the run, negated
-			b.Time = 0                       // this marks the observation as a watch
+			turnIntoWatch(b) // the bake time has passed without a rollback
 		case b.Failed == "" && b.Crashes == 0:
 			// The watch has ended with nothing to report.
 			*b = journal.Bake{}
@@ -123,6 +126,13 @@ func (m *Monitor) finish(bake journal.Bake) {
 	})
 	m.resetSpent()
 	m.c.Record.Wake()
+}
+
+// turnIntoWatch changes b from a completed bake time into the watch that follows it. A watch is marked by a Time of
+// zero, and its Left is the time since the run, negated.
+func turnIntoWatch(b *journal.Bake) {
+	b.Left = min(b.Left, 0) - b.Time
+	b.Time = 0
 }
 
 // logResult logs how a bake time has ended, unless this member has rolled back with an alarm.

@@ -18,9 +18,8 @@ func (m *Monitor) findPeerRollback(ctx context.Context, bake journal.Bake) strin
 		return ""
 	}
 
-	// To limit the load, the members take turns at asking. peerChecks counts the rounds.
 	members, err := m.c.Cluster.Members(ctx)
-	m.peerChecks++
+	m.peerChecks++ // to limit the load, the members take turns at asking, round by round
 	if err != nil || !m.hasTurnToCheckPeers(members) {
 		return ""
 	}
@@ -30,7 +29,12 @@ func (m *Monitor) findPeerRollback(ctx context.Context, bake journal.Bake) strin
 	if run.Chain() != bake.Run || run.Status == tracking.Working {
 		return ""
 	}
+	return m.askForUnreportedRollback(ctx, members, bake)
+}
 
+// askForUnreportedRollback asks members for their versions. It describes the first one that was upgraded to the release
+// of bake, has left it since, and has a library version that cannot report that. It returns "" if there is none.
+func (m *Monitor) askForUnreportedRollback(ctx context.Context, members []cluster.Member, bake journal.Bake) string {
 	answers := m.c.Peers.Ask(ctx, members)
 	for _, member := range members {
 		answer, answered := answers[string(member.ID)]

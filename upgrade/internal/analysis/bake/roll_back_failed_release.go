@@ -31,17 +31,13 @@ func (m *Monitor) handleSymptoms(ctx context.Context, found symptoms) {
 	ctx, cancel := wait.Within(ctx, handleTimeout)
 	defer cancel()
 
-	// If this member has not rolled back yet, record in the journal what would prevent a rollback.
 	bake := m.bake()
-	if bake.Failed == "" {
+	if bake.Failed == "" { // this member has not rolled back yet
 		obstacle, known := m.c.WhyNoRollback(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-
-		// Record the answer if it is known. If a hook hangs, the answer is unknown, and is recorded only after the run:
-		// during the run, the release may be the cause of the hang.
-		if known || !decide.Continues(m.c.LastRun(), bake.Run) {
+		if known || m.hungHookBarsRollback(bake) {
 			m.edit(bake, func(b *journal.Bake) { b.NoRollback = obstacle })
 		}
 		bake = m.bake()
@@ -64,6 +60,12 @@ func (m *Monitor) handleSymptoms(ctx context.Context, found symptoms) {
 	})
 }
 
+// hungHookBarsRollback reports whether a hook that does not answer counts as an obstacle to the rollback of bake. It
+// does so only after the run: during the run, the release may be the cause of the hang.
+func (m *Monitor) hungHookBarsRollback(bake journal.Bake) bool {
+	return !decide.Continues(m.c.LastRun(), bake.Run)
+}
+
 // rollBackIfFailed requests a rollback if found has a fault and nothing prevents that. It returns the text of the
 // alarm, or "" if nothing is wrong.
 func (m *Monitor) rollBackIfFailed(ctx context.Context, bake journal.Bake, found symptoms) (alarm string) {
@@ -77,10 +79,7 @@ func (m *Monitor) rollBackIfFailed(ctx context.Context, bake journal.Bake, found
 		return found.fault
 	}
 
-	// An obstacle concerns the previous binary. It prevents the rollback only if this member has not rolled back yet,
-	// and would use that binary rather than an archive, which has its own checks.
-	obstacle := cmp.Or(bake.NoRollback, bake.Barred)
-	if obstacle != "" && bake.Failed == "" && !m.needsArchive(bake) {
+	if obstacle := m.applicableObstacle(bake); obstacle != "" {
 		return found.fault + "; it is not rolled back: " + obstacle
 	}
 
@@ -95,6 +94,16 @@ func (m *Monitor) rollBackIfFailed(ctx context.Context, bake journal.Bake, found
 		return found.fault
 	}
 	return found.fault + "; " + outcome
+}
+
+// applicableObstacle returns why the previous binary must not be restored, or "". That matters only if this member has
+// not rolled back yet, and would use the previous binary rather than an archive, which has its own checks.
+func (m *Monitor) applicableObstacle(bake journal.Bake) string {
+	obstacle := cmp.Or(bake.NoRollback, bake.Barred)
+	if obstacle == "" || bake.Failed != "" || m.needsArchive(bake) {
+		return ""
+	}
+	return obstacle
 }
 
 // needsArchive reports whether rolling back the release of bake means installing an archive from the fleet, because
@@ -186,9 +195,13 @@ func (m *Monitor) whyNotTarget(view *decide.View, answers map[string]api.PeerRep
 		}
 		return "it is not rolled back: there is no version that all members can roll back to"
 	}
+	return whyTargetIsDistrusted(view, answers, target)
+}
 
-	// A member cannot restore its previous binary if it has revoked the key that signed it. In a fleet, only the
-	// members whose previous binary is the target restore it; the others install an archive.
+// whyTargetIsDistrusted returns a phrase for the alarm if a member would have to restore its previous binary, but has
+// revoked the key that signed it. Otherwise it returns "". In a fleet, a member whose previous binary is not target
+// installs an archive instead.
+func whyTargetIsDistrusted(view *decide.View, answers map[string]api.PeerReport, target string) string {
 	for _, member := range view.Members {
 		answer := answers[string(member.ID)]
 		usesPreviousBinary := !view.Fleet || answer.Previous == target

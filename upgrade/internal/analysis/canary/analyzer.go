@@ -121,19 +121,8 @@ func (a *Analyzer) Run(ctx context.Context) {
 // sleepWhileIdle saves wake-ups on a server without traffic and without a binary to judge. s is the latest sample, and
 // sampledAt is its time. It returns the number of whole seconds that it has slept through, all of them without traffic.
 func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, sampledAt time.Time) (skipped int) {
-	a.mu.Lock()
-	comparing := a.current != nil && a.current.judge != nil
-	inRun := a.facts.Run.Status == tracking.Working
-	a.mu.Unlock()
-
-	if s.Reached || s.Dropped != 0 {
-		return 0 // there was traffic: a request has reached the application, or a connection has failed
-	}
-	if s.Full {
-		return 0 // a sample of a full route table may evict a route, so it cannot be repeated
-	}
-	if comparing || inRun || !a.c.Ready() {
-		return 0 // a binary is being judged, may be judged soon, or is still starting
+	if !a.maySleepAfter(s) {
+		return 0
 	}
 
 	// Sleep until the resource usage has to be read, traffic arrives, or the control loop runs.
@@ -148,6 +137,25 @@ func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, sampled
 	// The second in which the usage is read is never skipped.
 	slept := int(time.Since(sampledAt) / time.Second)
 	return min(slept, secondsUntilUsage-1)
+}
+
+// maySleepAfter reports whether the server is so idle that s, the latest sample, can stand for the following seconds.
+func (a *Analyzer) maySleepAfter(s traffic.Sample) bool {
+	a.mu.Lock()
+	comparing := a.current != nil && a.current.judge != nil
+	inRun := a.facts.Run.Status == tracking.Working
+	a.mu.Unlock()
+
+	if s.Reached || s.Dropped != 0 {
+		return false // there was traffic: a request has reached the application, or a connection has failed
+	}
+	if s.Full {
+		return false // a sample of a full route table may evict a route, so it cannot be repeated
+	}
+	if comparing || inRun {
+		return false // a binary is being judged, or may be judged soon
+	}
+	return a.c.Ready()
 }
 
 // addSecond analyzes one second of traffic, and acts on the result.

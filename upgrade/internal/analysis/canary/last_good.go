@@ -157,14 +157,7 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 		return
 	}
 
-	// Copy the findings that an operator has accepted, since the record forgets those of an earlier release once its
-	// alarm has ended.
-	acceptedNow := decide.AcceptedFindings(&a.facts.Run, a.c.Started.Identity.Version)
-	accepted := decide.Union(good.Accepted, acceptedNow)
-	if len(accepted) > len(good.Accepted) {
-		good.Accepted = accepted
-		second.unsaved = true
-	}
+	accepted := a.collectAcceptedFindings()
 
 	// A judge with Leads set excuses a leader's extra work. That is needed only against a follower's baseline.
 	second.judge.Leads = a.facts.Leads && !second.asLeader
@@ -180,6 +173,20 @@ func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resourc
 	} else {
 		c.withdrawLastGoodResult(found)
 	}
+}
+
+// collectAcceptedFindings returns all findings that an operator has accepted since the last good version. It stores
+// them with that version, because the record forgets those of an earlier release once its alarm has ended. The caller
+// holds a.mu.
+func (a *Analyzer) collectAcceptedFindings() []string {
+	c := a.current
+	inRecord := decide.AcceptedFindings(&a.facts.Run, a.c.Started.Identity.Version)
+	all := decide.Union(c.LastGood.Accepted, inRecord)
+	if len(all) > len(c.LastGood.Accepted) {
+		c.LastGood.Accepted = all
+		c.second.unsaved = true
+	}
+	return all
 }
 
 // withdrawLastGoodResult ends a degraded result of the comparison with the last good version, once that is justified.
@@ -224,15 +231,8 @@ func (a *Analyzer) reportWorseThanLastGood(found rule.Finding) {
 	c := a.current
 	c.second.confirmed = true // c.second is the state of the comparison with the last good version
 
-	// The alarm belongs to the run that installed this binary. After a local rollback that is not c.Run, which
-	// installed the binary that has failed.
-	run := c.Run
-	if c.restored {
-		run = c.LastGood.Run
-	}
-
 	next := &tracking.Analysis{
-		Run:      run,
+		Run:      c.runOfRunningBinary(),
 		Member:   a.c.Self,
 		Version:  a.c.Started.Identity.Version,
 		LastGood: c.LastGood.Version,
@@ -251,6 +251,15 @@ func (a *Analyzer) reportWorseThanLastGood(found rule.Finding) {
 	}
 	c.LastGood.Result = next
 	c.second.unsaved = true
+}
+
+// runOfRunningBinary returns the run that installed the running binary. After a local rollback that is not c.Run, which
+// installed the binary that has failed.
+func (c *comparison) runOfRunningBinary() string {
+	if c.restored {
+		return c.LastGood.Run
+	}
+	return c.Run
 }
 
 // saveLastGood stores any change of the second comparison in the journal, and has it reported.

@@ -26,24 +26,13 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 	}
 
 	now := time.Now()
-	began := c.began
-	if began.IsZero() { // the binary has not been healthy yet
-		began = now
-	}
+	began := c.countedSince(now)
 	if c.verdict() == tracking.VerdictFailed { // the rollback has begun, so the binary must not be accepted meanwhile
 		return began.Add(limits.MaxTrial), ""
 	}
 
 	length, awaits := a.trialLength(canary, began, now)
-	until = began.Add(length)
-
-	// The configured timeouts, and the caller's limit, cut the extension short.
-	timeout := a.c.Started.At.Add(max(c.Limit, c.Wait))
-	for _, bound := range []time.Time{timeout, limit} {
-		if !bound.IsZero() && bound.Before(until) {
-			until = bound
-		}
-	}
+	until = a.capExtension(began.Add(length), limit)
 
 	// Record the state of the trial. Every call overwrites it, so after the last call it shows how the trial ended.
 	c.holding = length > 0 && now.Before(until) // an extension is needed, and has time left
@@ -57,6 +46,27 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 	return until, awaits
 }
 
+// countedSince returns when the comparison began, or now if the binary has not been healthy yet.
+func (c *comparison) countedSince(now time.Time) time.Time {
+	if c.began.IsZero() {
+		return now
+	}
+	return c.began
+}
+
+// capExtension returns the earliest of until, the trial's configured timeout, and limit. A zero limit is ignored. The
+// caller holds a.mu.
+func (a *Analyzer) capExtension(until, limit time.Time) time.Time {
+	c := a.current
+	timeout := a.c.Started.At.Add(max(c.Limit, c.Wait))
+	for _, bound := range []time.Time{timeout, limit} {
+		if !bound.IsZero() && bound.Before(until) {
+			until = bound
+		}
+	}
+	return until
+}
+
 // trialLength returns how long after began the analysis needs the trial to last, or 0 if it needs no extension. canary
 // means that other members wait for this one. awaits is a phrase for the cause, or "". The caller holds a.mu.
 func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.Duration, awaits string) {
@@ -66,17 +76,10 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 	}
 
 	run := &a.facts.Run
-	working := run.Status == tracking.Working
-	inOwnRun := working && run.Chain() == c.Run
-
-	// A doubt prolongs the trial, even after its run has ended. The exception is a trial that gets no requests to
-	// settle the doubt, while the next run waits for it.
-	nextRunWaits := working && !inOwnRun
-	noRecentRequests := now.Sub(c.lastRequest) >= 2*noticeSilence
-	wouldBlockNextRun := nextRunWaits && noRecentRequests
-	if c.finding.Verdict == rule.Doubt && !wouldBlockNextRun {
+	if c.doubtProlongsTrial(run, now) {
 		return limits.MaxTrial, "has seen failures or worse service, and is waiting for more evidence"
 	}
+	inOwnRun := run.Status == tracking.Working && run.Chain() == c.Run
 	if !inOwnRun {
 		return 0, "" // once its run has ended, a trial waits for no traffic
 	}
@@ -88,13 +91,28 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 		}
 	}
 
-	// Any member waits for the traffic that the previous binary had. The cause is named only after some time in which
-	// that traffic was not served.
-	trafficWait := c.judge.AwaitsTraffic()
-	if trafficWait > 0 && !c.judge.Served() && now.Sub(began) >= noticeSilence {
-		return trafficWait, waitsForClients
+	return c.waitForPreviousTraffic(began, now)
+}
+
+// doubtProlongsTrial reports whether the analysis has a doubt for which the trial must continue. That holds even after
+// the trial's own run, unless the next run is waiting and no requests arrive to settle the doubt.
+func (c *comparison) doubtProlongsTrial(run *tracking.Run, now time.Time) bool {
+	nextRunWaits := run.Status == tracking.Working && run.Chain() != c.Run
+	noRecentRequests := now.Sub(c.lastRequest) >= 2*noticeSilence
+	if nextRunWaits && noRecentRequests {
+		return false
 	}
-	return trafficWait, ""
+	return c.finding.Verdict == rule.Doubt
+}
+
+// waitForPreviousTraffic returns how long after began a trial waits for the traffic that the previous binary had. The
+// phrase in awaits is set only once that traffic has not been served for noticeSilence.
+func (c *comparison) waitForPreviousTraffic(began, now time.Time) (length time.Duration, awaits string) {
+	length = c.judge.AwaitsTraffic()
+	if length > 0 && !c.judge.Served() && now.Sub(began) >= noticeSilence {
+		return length, waitsForClients
+	}
+	return length, ""
 }
 
 // canaryTrialLength returns the length of the trial of a canary with traffic, or 0 if it is no longer than that of the

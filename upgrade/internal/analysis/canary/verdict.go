@@ -192,18 +192,26 @@ func (a *Analyzer) failedRequests() int {
 		return 0
 	}
 
-	// By default, only the routes of the baseline count, since a member's role decides which other routes it serves.
 	c := a.current
-	failed := c.judged.Failed
-	needed := int64(limits.MinFailures)
 	if a.facts.Standalone && !c.rollback {
-		// In the upgrade of a standalone server, every route counts.
-		failed = c.all.Failed
+		return a.failedRequestsOfStandalone()
+	}
 
-		// A single failure suffices during the trial, or to keep an alarm that is already raised.
-		if a.c.Started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
-			needed = 1
-		}
+	// Only the routes of the baseline count, since a member's role decides which other routes it serves.
+	if c.judged.Failed < limits.MinFailures {
+		return 0
+	}
+	return int(c.judged.Failed)
+}
+
+// failedRequestsOfStandalone returns the number of failed requests on all routes of a standalone server, or 0 if they
+// are too few for an alarm. A single failure suffices during the trial, or to keep an alarm that is already raised.
+func (a *Analyzer) failedRequestsOfStandalone() int {
+	c := a.current
+	failed := c.all.Failed
+	needed := int64(limits.MinFailures)
+	if a.c.Started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
+		needed = 1
 	}
 
 	if failed < needed {

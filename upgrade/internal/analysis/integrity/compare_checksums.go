@@ -82,27 +82,35 @@ func (m *Monitor) poll(limit time.Duration, check func() string) (until time.Tim
 	m.mu.Unlock()
 
 	if firstCall {
-		go func() {
-			current.warning = check()
-			m.report(rule.Finding{}) // pass on the findings that check has recorded
-			close(current.done)
-			m.c.Wake()
-		}()
-
-		// Usually the check ends within a second, and the report need not mention it.
-		select {
-		case <-current.done:
-		case <-time.After(time.Second):
-		}
+		m.startVerification(current, check)
 	}
 	if !current.ended() {
 		return current.until, ""
 	}
+	return time.Time{}, current.takeWarning()
+}
 
-	// The warning is returned only once.
-	warning = current.warning
-	current.warning = ""
-	return time.Time{}, warning
+// startVerification runs check in the background, and stores its result in v. It waits up to a second for that, because
+// the report need not mention a check that ends so soon, as most do.
+func (m *Monitor) startVerification(v *verification, check func() string) {
+	go func() {
+		v.warning = check()
+		m.report(rule.Finding{}) // pass on the findings that check has recorded
+		close(v.done)
+		m.c.Wake()
+	}()
+
+	select {
+	case <-v.done:
+	case <-time.After(time.Second):
+	}
+}
+
+// takeWarning returns the warning of an ended verification, and clears it so that it is reported only once.
+func (v *verification) takeWarning() string {
+	warning := v.warning
+	v.warning = ""
+	return warning
 }
 
 // verify is the last check of the replicated state before a new binary is accepted. It compares rejected log entries,

@@ -48,11 +48,7 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 		return
 	}
 
-	confirmed := len(result.equal) > 0
-	contradicted := len(result.different) > 0
-	rebuiltFromGoodSnapshot := m.observer.Rebuilt() && !inherited.Snapshotted
-	presumedHealed := rebuiltFromGoodSnapshot && !contradicted
-	if confirmed || presumedHealed {
+	if m.hasHealed(inherited, result) {
 		m.c.Log.Info("this replica was rebuilt from the log, and is no longer damaged", "was", inherited.Text)
 		m.clearDamage()
 		return
@@ -61,6 +57,16 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 	m.c.Log.Error("this replica is damaged, and needs a repair", "which", inherited.Text)
 	inherited.Lasting = true
 	m.save()
+}
+
+// hasHealed reports whether the inherited damage is gone. An equal checksum of another member proves that. Without one,
+// it suffices that the state was rebuilt from an undamaged snapshot and no checksum differs.
+func (m *Monitor) hasHealed(inherited *damage, checksums comparison) bool {
+	rebuiltFromGoodSnapshot := m.observer.Rebuilt() && !inherited.Snapshotted
+	if len(checksums.equal) > 0 {
+		return true
+	}
+	return rebuiltFromGoodSnapshot && len(checksums.different) == 0
 }
 
 // beginRecoveryCheck returns the damage that verifyRecovery must decide on, or nil if there is none. It notes in the

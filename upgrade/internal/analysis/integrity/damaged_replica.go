@@ -115,12 +115,8 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if m.damage != nil {
-		// The existing mark is replaced only if an operator has accepted it, and it is not from the current rollback.
-		fromCurrentRollback := m.causedDamage() && m.restored
-		if !m.damage.Accepted || fromCurrentRollback {
-			return
-		}
+	if m.keepsKnownDamage() {
+		return
 	}
 
 	// m.mixed is set if an unfinished upgrade has left this member on its old binary.
@@ -143,6 +139,16 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 	m.c.Wake()
 }
 
+// keepsKnownDamage reports whether the replica has a mark that new damage must not replace. A mark may be replaced only
+// if an operator has accepted it, and it is not from the current rollback. The caller holds m.mu.
+func (m *Monitor) keepsKnownDamage() bool {
+	if m.damage == nil {
+		return false
+	}
+	fromCurrentRollback := m.causedDamage() && m.restored
+	return !m.damage.Accepted || fromCurrentRollback
+}
+
 // notePersisted is called with the result of each Persist, which writes a snapshot. If the snapshot may contain a wrong
 // state, notePersisted records that in the damage file, because replaying the log can then no longer repair the state.
 func (m *Monitor) notePersisted(err error) {
@@ -162,17 +168,24 @@ func (m *Monitor) notePersisted(err error) {
 		return
 	}
 
-	// If this binary has not yet run on all members (m.unproven), its snapshot is suspect even without known damage:
-	// after a rollback, the previous binary must report it. m.suspect ensures that the file is written only once.
-	if m.damage == nil && m.unproven && !m.suspect {
-		version := m.c.Started.Identity.Version
-		m.suspect = m.write(&damage{
-			Binary:      m.binary,
-			Text:        version + " took a snapshot before it was rolled back, so the state may keep its faults",
-			Snapshotted: true,
-			Suspect:     version,
-		})
+	if m.damage == nil && m.unproven {
+		m.markSnapshotSuspect()
 	}
+}
+
+// markSnapshotSuspect records, only once, that this binary has taken a snapshot before it has run on all members. After
+// a rollback, the previous binary must report that, even if no damage is known. The caller holds m.mu.
+func (m *Monitor) markSnapshotSuspect() {
+	if m.suspect {
+		return
+	}
+	version := m.c.Started.Identity.Version
+	m.suspect = m.write(&damage{
+		Binary:      m.binary,
+		Text:        version + " took a snapshot before it was rolled back, so the state may keep its faults",
+		Snapshotted: true,
+		Suspect:     version,
+	})
 }
 
 // clearSuspicion removes the record of a snapshot that an unproven binary has taken. The caller holds m.mu.
@@ -210,7 +223,12 @@ func (m *Monitor) Damaged() string {
 	if known.Lasting {
 		return known.Text
 	}
+	return m.describeHealableDamage(known)
+}
 
+// describeHealableDamage returns the text of damage that has not been found to be lasting, and says what may still
+// remove it. It returns "" if this process is already healing the damage. The caller holds m.mu.
+func (m *Monitor) describeHealableDamage(known *damage) string {
 	// A replay of the log can heal damage that no snapshot contains.
 	if !known.Snapshotted && m.observer != nil {
 		if m.causedDamage() {

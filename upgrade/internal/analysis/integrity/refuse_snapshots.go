@@ -54,15 +54,9 @@ func onTrial(s *guard.Started) bool { return s.OnTrial() && !s.Journal.Now().IsR
 // observeRun updates, from v, the fields by which postponeSnapshots decides whether a snapshot could make a wrong state
 // permanent.
 func (m *Monitor) observeRun(v *decide.View) {
-	started := m.c.Started
 	unproven := m.isUnproven(v)
 	mixed := m.updateMixed(v)
-
-	// A rollback may have restored the running binary: either the current, unfinished run, or a local one without a
-	// run.
-	runHasRolledBack := started.Journal.Now().Rollback.Run == v.Run.Chain()
-	restoredByRun := comparesAfterRollback(started) && runHasRolledBack && v.Run.Status != tracking.Finished
-	restoredLocally := v.ComparesAfterLocalRollback(started.PutBackFrom)
+	restored := m.findRestoration(v)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,18 +66,41 @@ func (m *Monitor) observeRun(v *decide.View) {
 		m.clearSuspicion()
 	}
 
-	// A restored binary is unchecked until its replica has been compared with the others.
-	m.restored = restoredByRun || restoredLocally
-	if restoredLocally {
+	m.noteRestoration(restored, v)
+	m.noteMixed(mixed, &v.Run)
+	m.noteTrialStage(v.TrialStage())
+}
+
+// A restoration says which kinds of rollback have restored the running binary, and call for a comparison of replicas.
+type restoration struct {
+	byRun   bool // the current, unfinished run
+	locally bool // a local rollback without a run
+}
+
+// findRestoration determines which kinds of rollback have restored the running binary.
+func (m *Monitor) findRestoration(v *decide.View) restoration {
+	started := m.c.Started
+	runHasRolledBack := started.Journal.Now().Rollback.Run == v.Run.Chain()
+	return restoration{
+		byRun:   comparesAfterRollback(started) && runHasRolledBack && v.Run.Status != tracking.Finished,
+		locally: v.ComparesAfterLocalRollback(started.PutBackFrom),
+	}
+}
+
+// noteRestoration records whether the running binary was restored, and whether its replica has yet to be compared with
+// the others. The caller holds m.mu.
+func (m *Monitor) noteRestoration(restored restoration, v *decide.View) {
+	m.restored = restored.byRun || restored.locally
+	if restored.locally {
 		m.unchecked = !m.verifying.ended() // the comparison runs in the background
 	} else {
-		m.unchecked = restoredByRun && v.Local.OnTrial // the comparison is part of the trial
+		m.unchecked = restored.byRun && v.Local.OnTrial // the comparison is part of the trial
 	}
+}
 
-	m.noteMixed(mixed, &v.Run)
-
-	// A new stage of the run renews the time for which snapshots are refused.
-	stage := v.TrialStage()
+// noteTrialStage records the stage of the run. A new stage renews the time for which snapshots are refused. The caller
+// holds m.mu.
+func (m *Monitor) noteTrialStage(stage string) {
 	if stage != "" && stage != m.stage {
 		m.postponed = time.Time{}
 	}
@@ -121,17 +138,8 @@ func (m *Monitor) updateMixed(v *decide.View) journal.Mixed {
 	store := m.c.Started.Journal
 	running := archive.Digest(v.Local.Digest)
 	stored := store.Now().Mixed
-	hasFollowedUpgradedLeader := stored.Followed && stored.Old == running
 
-	updated := stored
-	switch {
-	case v.FollowsRelease(): // this old binary follows an upgraded leader, or is about to
-		updated = journal.Mixed{Run: v.Run.Chain(), Old: running, Followed: true}
-	case v.Run.Status == tracking.Finished:
-		updated = journal.Mixed{}
-	case v.LeftOnOldVersion() && !hasFollowedUpgradedLeader: // an entry with Followed must not be overwritten
-		updated = journal.Mixed{Run: v.Run.Chain(), Old: running}
-	}
+	updated := nextMixed(v, stored, running)
 
 	if updated != stored {
 		if err := store.Note(func(j *journal.Journal) { j.Mixed = updated }); err != nil {
@@ -143,6 +151,20 @@ func (m *Monitor) updateMixed(v *decide.View) journal.Mixed {
 		return journal.Mixed{}
 	}
 	return updated
+}
+
+// nextMixed returns the journal entry that replaces stored, given the run in v and the digest of the running binary.
+func nextMixed(v *decide.View, stored journal.Mixed, running archive.Digest) journal.Mixed {
+	hasFollowedUpgradedLeader := stored.Followed && stored.Old == running
+	switch {
+	case v.FollowsRelease(): // this old binary follows an upgraded leader, or is about to
+		return journal.Mixed{Run: v.Run.Chain(), Old: running, Followed: true}
+	case v.Run.Status == tracking.Finished:
+		return journal.Mixed{}
+	case v.LeftOnOldVersion() && !hasFollowedUpgradedLeader: // an entry with Followed must not be overwritten
+		return journal.Mixed{Run: v.Run.Chain(), Old: running}
+	}
+	return stored
 }
 
 // postponeSnapshots refuses the replica's snapshots, for at most limits.MaxSnapshotDelay, while one could make a wrong

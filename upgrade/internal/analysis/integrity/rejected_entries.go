@@ -17,11 +17,7 @@ func (m *Monitor) tick(ctx context.Context) {
 	m.checking.Lock()
 	defer m.checking.Unlock()
 
-	var total results
-	total.succeeded, total.failed = m.observer.Counts()
-	succeeded := total.succeeded - m.counted.succeeded
-	failed := total.failed - m.counted.failed
-	m.counted = total
+	succeeded, failed := m.takeNewResults()
 
 	// The baseline judges only those rejections that no witness can confirm or contradict.
 	unwitnessed := m.checkRejections(ctx)
@@ -42,6 +38,17 @@ func (m *Monitor) tick(ctx context.Context) {
 	m.report(vsBaseline)
 }
 
+// takeNewResults returns how many log entries have succeeded and failed since its last call. The caller holds
+// m.checking.
+func (m *Monitor) takeNewResults() (succeeded, failed uint64) {
+	var total results
+	total.succeeded, total.failed = m.observer.Counts()
+	succeeded = total.succeeded - m.counted.succeeded
+	failed = total.failed - m.counted.failed
+	m.counted = total
+	return succeeded, failed
+}
+
 // counts expresses the results of applying log entries as request counts, for canary analysis.
 func counts(succeeded, failed uint64) traffic.Counts {
 	return traffic.Counts{Begun: int64(succeeded + failed), Good: int64(succeeded), Failed: int64(failed)}
@@ -56,10 +63,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 		return 0 // every rejection has been checked already
 	}
 
-	m.mu.Lock()
-	roleKnown := m.binary != "" // Observe has been called
-	m.mu.Unlock()
-	if !roleKnown {
+	if !m.knowsOwnRole() {
 		return 0
 	}
 
@@ -70,12 +74,8 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	appliedByWitness, rejectedByWitness := own.Compare(witnesses...)
 	switch {
 	case appliedByWitness > 0:
-		failure := rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(appliedByWitness, "other members")}
-		firstSuspect := m.clean + 1 // the first m.clean rejections are known to be harmless
-		m.recordFinding(failure, firstSuspect)
-	case rejectedByWitness > m.shared:
-		// A witness has rejected a further entry too, so that rejection does not count. m.shared is the last such
-		// entry.
+		m.recordWrongRejection(appliedByWitness)
+	case rejectedByWitness > m.shared: // a witness has rejected a further entry too, so that rejection does not count
 		m.shared = rejectedByWitness
 	case lagging:
 		// The others have not reached the entry yet, so the next call asks again.
@@ -86,6 +86,21 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 
 	m.settled = rejectedTotal
 	return unwitnessed
+}
+
+// knowsOwnRole reports whether Observe has been called. Until then, it is unknown which members are witnesses.
+func (m *Monitor) knowsOwnRole() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.binary != ""
+}
+
+// recordWrongRejection records a failure, because this member has rejected the log entry at index, which another member
+// has applied. Every rejection that is not known to be harmless becomes suspect. The caller holds m.checking.
+func (m *Monitor) recordWrongRejection(index uint64) {
+	failure := rule.Finding{Verdict: rule.Failed, Text: rejectedEntry(index, "other members")}
+	firstSuspect := m.clean + 1
+	m.recordFinding(failure, firstSuspect)
 }
 
 // rejectionsOfWitnesses returns the log entries that the witnesses have rejected, for comparison with own, the indexes

@@ -85,24 +85,35 @@ func (m *Monitor) takeSnapshotInTime(ctx context.Context, run string) decide.Sna
 
 // takeSnapshot takes the one snapshot by which run tests this binary, and returns the outcome.
 func (m *Monitor) takeSnapshot(run string) decide.SnapshotOutcome {
-	// Record the attempt in the journal first, so that a crash is attributed to it. If that fails, or raft is not
-	// observed, takeErr is set and no snapshot is taken.
-	takeErr := errors.ErrUnsupported
-	if m.SeesRaft() {
-		takeErr = m.noteSnapshotTrial(journal.SnapshotTrial{Run: run, Taking: true})
-	}
-
-	// notePersisted stores the result of writing the snapshot in m.persistErr. Clear that of an earlier snapshot.
-	m.mu.Lock()
-	m.persistErr = nil
-	m.mu.Unlock()
-
+	takeErr := m.announceSnapshotAttempt(run)
+	m.forgetPersistError()
 	if takeErr == nil {
 		takeErr = m.observer.TakeOne()
 		// On error, the change holds in memory, and is saved with the next one.
 		_ = m.noteSnapshotTrial(journal.SnapshotTrial{Run: run, Taking: false})
 	}
+	return m.outcomeOfSnapshot(takeErr)
+}
 
+// announceSnapshotAttempt records in the journal that run is about to take a snapshot, so that a crash is attributed to
+// the attempt. After an error, no snapshot may be taken.
+func (m *Monitor) announceSnapshotAttempt(run string) error {
+	if !m.SeesRaft() {
+		return errors.ErrUnsupported
+	}
+	return m.noteSnapshotTrial(journal.SnapshotTrial{Run: run, Taking: true})
+}
+
+// forgetPersistError clears the error from writing an earlier snapshot, so that it is not attributed to the next one.
+func (m *Monitor) forgetPersistError() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.persistErr = nil
+}
+
+// outcomeOfSnapshot logs any failure of the snapshot trial, and returns its outcome. takeErr is the error from
+// requesting the snapshot. An error from writing it takes precedence, since that is the binary's fault.
+func (m *Monitor) outcomeOfSnapshot(takeErr error) decide.SnapshotOutcome {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.persistErr != nil {

@@ -130,18 +130,18 @@ func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Sett
 		return ""
 	}
 	keysFault := k.keysFault(verifiedFeed.File, nextKeys, k.newerSigners(verifiedFeed, rel))
-	if keysFault == "" {
-		return ""
-	}
-
-	// The fault may be a false alarm, because the application may set keys after a probe has answered. To rule that
-	// out, probe the running binary too, and compare its answer with the keys that it really uses.
-	started := k.c.Started
-	ownProbe, err := guard.AskAsServer(ctx, started.Start, started.Program.Path, k.c.ProbeTimeout)
-	if err != nil || !slices.Equal(parseKeys(ownProbe.Keys), k.keys()) {
+	if keysFault == "" || !k.probeShowsRealKeys(ctx) {
 		return ""
 	}
 	return keysFault
+}
+
+// probeShowsRealKeys reports whether a probe of the running binary answers with the keys that this binary really uses.
+// If not, the application may set keys after a probe has answered, so a fault in a probe's keys proves nothing.
+func (k *Check) probeShowsRealKeys(ctx context.Context) bool {
+	started := k.c.Started
+	ownProbe, err := guard.AskAsServer(ctx, started.Start, started.Program.Path, k.c.ProbeTimeout)
+	return err == nil && slices.Equal(parseKeys(ownProbe.Keys), k.keys())
 }
 
 // Verify checks that the binary on trial could be upgraded again. Each aspect is checked only once across calls.

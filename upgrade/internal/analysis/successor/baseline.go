@@ -110,13 +110,7 @@ func (m *Monitor) Question(v decide.View, transfer bool) peer.Question {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	// If this member runs a release that has not reached all members, its own traffic proves nothing. Send the baseline
-	// of the last leadership transfer instead, which m.unfinished holds.
-	unproven := m.trial != nil && !m.trial.finished
-	if unproven && m.unfinished.Baseline != nil {
-		current.Baseline = m.unfinished.Baseline
-		current.Before = m.unfinished.Before
-	}
+	current = m.withProvenTraffic(current)
 
 	// Questions carry m.sent, which is refreshed periodically, and a final time when the transfer is announced.
 	if m.dueToSend(current, transfer) {
@@ -127,6 +121,18 @@ func (m *Monitor) Question(v decide.View, transfer bool) peer.Question {
 	question.Traffic = &sent
 	m.keepUnfinished(question)
 	return question
+}
+
+// withProvenTraffic returns own, this member's baseline, unless the member runs a release that has not reached all
+// members. Its traffic then proves nothing, so that of the last leadership transfer replaces it. The caller holds m.mu.
+func (m *Monitor) withProvenTraffic(own journal.LeaderBaseline) journal.LeaderBaseline {
+	unproven := m.trial != nil && !m.trial.finished
+	lastTransfer := m.unfinished
+	if unproven && lastTransfer.Baseline != nil {
+		own.Baseline = lastTransfer.Baseline
+		own.Before = lastTransfer.Before
+	}
+	return own
 }
 
 // ownBaseline returns this member's current traffic as the leader, as a baseline for the run of v.

@@ -66,12 +66,16 @@ func (m *Monitor) guardOwnTrial(ctx context.Context) {
 		case <-time.After(time.Second):
 		}
 	}
+	m.beginTrialAfterAcceptance(hung)
+}
 
-	// Start the leader's trial from the facts saved in m.upcoming. The control loop might start it too late, since it
-	// may not read the record again before an election.
+// beginTrialAfterAcceptance starts the leader's trial from the facts saved in m.upcoming. The control loop might start
+// it too late, since it may not read the record again before an election. hung means that the binary has already hung
+// as the leader.
+func (m *Monitor) beginTrialAfterAcceptance(hung bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.trial == nil && m.upcoming.run != "" && started.Observed() {
+	if m.trial == nil && m.upcoming.run != "" && m.c.Started.Observed() {
 		m.begin(m.upcoming.run, m.upcoming.chain)
 	}
 
@@ -108,17 +112,22 @@ func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) (failed bool)
 		return false
 	}
 
+	m.stepDownOrRollBack(ctx, members, successors)
+
+	// If the binary has been healthy before, the hang is a failure rather than a slow start.
+	return upcoming.caughtUp
+}
+
+// stepDownOrRollBack transfers leadership from this hanging member to one of successors. The binary may only be
+// catching up, so it is rolled back only if the transfer fails.
+func (m *Monitor) stepDownOrRollBack(ctx context.Context, members []cluster.Member, successors []cluster.MemberID) {
 	why := whyHangs + " as the leader"
 	m.c.Log.Warn("this binary gives up leadership in its trial", "which", why)
-	err = m.stepDown(ctx, members, successors)
+	err := m.stepDown(ctx, members, successors)
 
-	// The binary may only be catching up, so it is rolled back only if the transfer fails.
 	transferFailed := err != nil && ctx.Err() == nil
 	if transferFailed && m.c.Started.MayReject() {
 		m.c.Log.Error("cannot give up leadership, rolling back to the previous binary", "error", err)
 		m.c.Started.Reject(journal.CauseOther.Failure("%s", why))
 	}
-
-	// If the binary has been healthy before, the hang is a failure rather than a slow start.
-	return upcoming.caughtUp
 }

@@ -85,20 +85,29 @@ func (m *Monitor) beginWatch(chain string, restored bool) {
 
 	oldLeader := m.c.Started.Journal.Now().OldLeader // the old leader's traffic baseline
 	if restored {
-		// After a rollback, only a baseline from that rollback counts.
-		if oldLeader.Run == chain {
-			m.trial.setBaseline(oldLeader, m.c.Meter)
-		}
-		m.applyReceived() // the leader may have sent one that is not in the journal yet
+		m.adoptBaselineAfterRollback(oldLeader)
 	} else {
-		m.trial.setBaseline(oldLeader, m.c.Meter)
-
-		// An upgrade is watched because it has not finished, so keep the baseline for the next run too.
-		if m.unfinished.Baseline == nil {
-			m.unfinished = oldLeader
-		}
+		m.adoptBaselineAfterUpgrade(oldLeader)
 	}
 	wait.Signal(m.wakeup)
+}
+
+// adoptBaselineAfterRollback gives a new watch its baseline, which must come from the watched rollback. That is either
+// stored, the one in the journal, or one that the leader has sent since. The caller holds m.mu.
+func (m *Monitor) adoptBaselineAfterRollback(stored journal.LeaderBaseline) {
+	if stored.Run == m.trial.chain {
+		m.trial.setBaseline(stored, m.c.Meter)
+	}
+	m.applyReceived()
+}
+
+// adoptBaselineAfterUpgrade gives a new watch the baseline stored in the journal. An upgrade is watched because it has
+// not finished, so the baseline is kept for the next run too. The caller holds m.mu.
+func (m *Monitor) adoptBaselineAfterUpgrade(stored journal.LeaderBaseline) {
+	m.trial.setBaseline(stored, m.c.Meter)
+	if m.unfinished.Baseline == nil {
+		m.unfinished = stored
+	}
 }
 
 // watchVerdict is trial.verdict for a watch that has found no failure.

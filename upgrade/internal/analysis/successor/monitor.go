@@ -165,24 +165,12 @@ func (m *Monitor) Observe(v *decide.View) {
 		wait.Signal(m.damage)
 	}
 
-	// The leader of a rollback stores its traffic baseline now, since it may lose an election before it sends one.
-	if v.Run.Kind == tracking.KindRollback && v.Leads() && electsLeaders(v) {
-		const transfer = false
-		m.Question(*v, transfer) // building the question stores the baseline
-	}
+	m.storeBaselineIfLeadingRollback(v)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	// Save the facts that are needed outside the control loop.
-	m.upgraded = decide.AnalyzesCanaries(&v.Run) && electsLeaders(v) && hasFinishedTurn(v)
-	m.coordinator = v.Run.Leader
-	if v.Run.Status == tracking.Finished {
-		m.unfinished = journal.LeaderBaseline{} // this baseline is kept only until a run finishes
-	}
-	if v.Local.OnTrial { // the binary is still in its ordinary trial, which precedes the leader's trial
-		m.updateUpcoming(v)
-	}
+	m.saveFactsOfRun(v)
 
 	if m.trialDue(v) {
 		m.begin(v.Run.ID, v.Run.Chain())
@@ -199,6 +187,27 @@ func (m *Monitor) Observe(v *decide.View) {
 		return
 	}
 	m.reportResult(v)
+}
+
+// storeBaselineIfLeadingRollback stores this member's traffic baseline if it leads a rollback, since it may lose an
+// election before it sends one. The caller must not hold m.mu.
+func (m *Monitor) storeBaselineIfLeadingRollback(v *decide.View) {
+	if v.Run.Kind == tracking.KindRollback && v.Leads() && electsLeaders(v) {
+		const transfer = false
+		m.Question(*v, transfer) // building the question stores the baseline
+	}
+}
+
+// saveFactsOfRun copies from v the facts that are needed outside the control loop. The caller holds m.mu.
+func (m *Monitor) saveFactsOfRun(v *decide.View) {
+	m.upgraded = decide.AnalyzesCanaries(&v.Run) && electsLeaders(v) && hasFinishedTurn(v)
+	m.coordinator = v.Run.Leader
+	if v.Run.Status == tracking.Finished {
+		m.unfinished = journal.LeaderBaseline{} // this baseline is kept only until a run finishes
+	}
+	if v.Local.OnTrial { // the binary is still in its ordinary trial, which precedes the leader's trial
+		m.updateUpcoming(v)
+	}
 }
 
 // electsLeaders reports whether the members of v elect a leader among themselves, unlike a fleet or a standalone

@@ -91,20 +91,7 @@ func (m *Monitor) Route() string {
 // leader, and any reason why it could not be rolled back.
 func (m *Monitor) Report(standing *tracking.Standing) {
 	state := m.c.Started.Journal.Now()
-
-	// These facts come from the journal, so they are reported after a rollback too.
-	asLeader := state.Bake.Leader
-	if asLeader.Crashes > 0 || asLeader.Failure != "" {
-		standing.Run = asLeader.Run
-		standing.LeaderCrashes = asLeader.Crashes
-		standing.LeaderFailure = asLeader.Failure
-	}
-
-	// A crash in the snapshot trial is reported as a leader's failure, for which every library version rolls back.
-	if state.Bake.Snapshot.Crashed {
-		standing.Run = state.Bake.Snapshot.Run
-		standing.LeaderFailure = "crashed while it took a snapshot"
-	}
+	reportLeaderFailures(standing, &state.Bake)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -124,5 +111,22 @@ func (m *Monitor) Report(standing *tracking.Standing) {
 		// The journal may hold the application's veto, or a permanent obstacle. Usually both are "".
 		recordedReason := cmp.Or(state.Bake.NoRollback, state.Bake.Barred)
 		standing.NoRollback = fmt.Sprintf("%.200s", recordedReason)
+	}
+}
+
+// reportLeaderFailures adds to standing how the binary has crashed or failed as the leader. These facts come from bake,
+// in the journal, so they are reported after a rollback too.
+func reportLeaderFailures(standing *tracking.Standing, bake *journal.Bake) {
+	asLeader := bake.Leader
+	if asLeader.Crashes > 0 || asLeader.Failure != "" {
+		standing.Run = asLeader.Run
+		standing.LeaderCrashes = asLeader.Crashes
+		standing.LeaderFailure = asLeader.Failure
+	}
+
+	// A crash in the snapshot trial is reported as a leader's failure, for which every library version rolls back.
+	if bake.Snapshot.Crashed {
+		standing.Run = bake.Snapshot.Run
+		standing.LeaderFailure = "crashed while it took a snapshot"
 	}
 }

@@ -47,9 +47,7 @@ func (m *Monitor) recordFailureOnce(trial *trial, why string, irreversible bool)
 	isNew = m.trial == trial && trial.failure == "" && !trial.alarmOnly
 	if isNew {
 		if irreversible {
-			// The release cannot be rolled back, so the failure only raises the alarm.
-			trial.alarmOnly = true
-			trial.finding = trial.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
+			trial.raiseAlarmOnly(why)
 		} else {
 			m.recordFailure(why) // sets trial.failure
 		}
@@ -62,6 +60,13 @@ func (m *Monitor) recordFailureOnce(trial *trial, why string, irreversible bool)
 		m.c.Log.Error("this binary has failed as the leader", "which", why, "route", route, "steps_down", stepsDown)
 	}
 	return isNew, stepsDown
+}
+
+// raiseAlarmOnly records the failure why as a finding, for a release that cannot be rolled back. It leaves t.failure
+// empty, so that the trial only raises the alarm.
+func (t *trial) raiseAlarmOnly(why string) {
+	t.alarmOnly = true
+	t.finding = t.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
 }
 
 // abandonHungLeader rolls this member back locally, because it hangs as the leader and its leadership transfer has

@@ -131,17 +131,13 @@ func (t *trial) updateOutage(hangs bool) {
 // StillStarting. It sets term.wasUnready if the hook fails.
 func (m *Monitor) warmsUp(ctx context.Context, term *term, limit time.Duration) bool {
 	state := m.c.Started.Journal.Now()
-
-	// No warm-up lasts longer than the time allowed for a start, or than the caller's limit.
 	termAge := time.Since(term.began)
 	allowedForStart := max(state.ConfirmTimeout(), limits.MaxTrafficWait)
-	if termAge >= allowedForStart || termAge >= limit {
+	if termAge >= allowedForStart || termAge >= limit { // no warm-up may last longer
 		return false
 	}
 
-	// term.began is the time of the poll that noticed the election, which may have been up to one poll earlier.
-	earliestElection := term.began.Add(-pollAfterRun)
-	stillStarting := m.c.Started.Trial.StartingSince(earliestElection)
+	stillStarting := m.calledStillStartingIn(term)
 
 	// The Ready hook counts only if the previous binary was ready.
 	if state.Bake.WasReady && m.c.Unready(ctx) {
@@ -151,6 +147,13 @@ func (m *Monitor) warmsUp(ctx context.Context, term *term, limit time.Duration) 
 
 	// If the Ready hook has failed in this term and passes now, the warm-up is over, in spite of StillStarting.
 	return stillStarting && !term.wasUnready
+}
+
+// calledStillStartingIn reports whether the application has called StillStarting since the election that began term.
+// That election may have happened up to one poll before it was noticed.
+func (m *Monitor) calledStillStartingIn(term *term) bool {
+	earliestElection := term.began.Add(-pollAfterRun)
+	return m.c.Started.Trial.StartingSince(earliestElection)
 }
 
 // excuseAll suspends canary analysis on all members until d from now.
@@ -175,6 +178,11 @@ func (m *Monitor) askFollowers(ctx context.Context, members []cluster.Member) ru
 		}
 		outages = append(outages, outage)
 	}
+	return worstCommonVerdict(outages)
+}
+
+// worstCommonVerdict returns the worst verdict that at least a quarter of outages have reached. It sorts outages.
+func worstCommonVerdict(outages []rule.Verdict) rule.Verdict {
 	if len(outages) == 0 {
 		return rule.Fine
 	}

@@ -146,13 +146,12 @@ func (t *trial) outranksAnalysis(v *decide.View) bool {
 	asLeader := t.result
 	asMember := v.Local.Analysis
 
-	// Commands wait for a pending verdict on a restored binary, so only an alarm may hide one.
-	if t.restored && asMember != nil {
-		alarming := asLeader.Verdict == tracking.VerdictDegraded || asMember.Verdict == tracking.VerdictDegraded
-		if !alarming && asMember.Verdict == tracking.VerdictPending {
+	if t.restored && asMember != nil && neitherAlarms(asLeader, asMember) {
+		// Commands wait for a pending verdict on a restored binary, so it must not be hidden.
+		if asMember.Verdict == tracking.VerdictPending {
 			return false
 		}
-		if !alarming && asLeader.Verdict == tracking.VerdictPending {
+		if asLeader.Verdict == tracking.VerdictPending {
 			return true
 		}
 	}
@@ -163,7 +162,16 @@ func (t *trial) outranksAnalysis(v *decide.View) bool {
 		return leaderRank > memberRank
 	}
 
-	// The leader's trial wins a tie during an alarm, because only a pass as the leader ends the alarm of a leader. It
-	// also wins if an operator has overruled the alarm.
+	return t.winsTie(v)
+}
+
+// neitherAlarms reports whether both results have a verdict other than degraded.
+func neitherAlarms(a, b *tracking.Analysis) bool {
+	return a.Verdict != tracking.VerdictDegraded && b.Verdict != tracking.VerdictDegraded
+}
+
+// winsTie reports whether the leader's trial is reported in place of an equally significant result. It is during an
+// alarm, because only a pass as the leader ends the alarm of a leader, and after an operator has overruled the alarm.
+func (t *trial) winsTie(v *decide.View) bool {
 	return decide.Alarmed(&v.Run, v.Local.Version) || t.overruled
 }

@@ -42,16 +42,21 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 	}
 	wanted := all[i]
 
-	// A rollback target leads from the binary New back to the previous binary Old.
-	currentTarget := s.started.Journal.Now().Target()
-	if currentTarget != nil && currentTarget.New != running {
-		currentTarget = nil // it does not apply to the running binary
-	}
+	currentTarget := s.targetOf(running)
 	if currentTarget != nil && currentTarget.OldVersion == version && !wanted.Is(currentTarget.Old) {
 		return nil // the previous binary is already that version, although another build of it
 	}
 
 	return s.whileIdle(func() error { return s.recall(ctx, wanted, currentTarget, running) })
+}
+
+// targetOf returns the journal's rollback target, or nil if there is none that leads back from the binary running.
+func (s *Set) targetOf(running archive.Digest) *journal.RollbackTarget {
+	target := s.started.Journal.Now().Target()
+	if target == nil || target.New != running {
+		return nil
+	}
+	return target
 }
 
 // recall makes wanted, a binary that is stored under a versioned name, the previous binary and the rollback target.

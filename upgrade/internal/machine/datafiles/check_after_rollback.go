@@ -28,12 +28,8 @@ func (s *Set) reclaim(l layout, stored note, other string, afterTrial bool) (err
 	}
 	l.releaseSpace()
 
-	if stored.Undo.By == s.Version {
-		// A rollback from this version has restored an older copy. Undo the restore if the rollback has failed, or if
-		// nothing was written since.
-		if afterTrial || l.untouched(stored.Undo) {
-			return s.undoRestore(l, stored)
-		}
+	if s.shouldUndoRestore(l, stored.Undo, afterTrial) {
+		return s.undoRestore(l, stored)
 	}
 	if !afterTrial && stored.showsTrial(s.Version) {
 		// This binary was accepted, but its process exited before cleaning up.
@@ -51,6 +47,15 @@ func (s *Set) reclaim(l layout, stored note, other string, afterTrial bool) (err
 		s.Logger.Warn("status will not report what happened to the data", "error", err)
 	}
 	return nil
+}
+
+// shouldUndoRestore reports whether a rollback from this version has restored an older copy, and that must be undone:
+// either the rollback has failed, or nothing was written since.
+func (s *Set) shouldUndoRestore(l layout, restore undo, rollbackFailed bool) bool {
+	if restore.By != s.Version {
+		return false
+	}
+	return rollbackFailed || l.untouched(restore)
 }
 
 // showsTrial reports whether n still has traces of a trial, as seen by version.
@@ -71,12 +76,7 @@ func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (
 		return s.keepOrRestore(l, latest, other, mayRestore)
 	}
 
-	// No copy awaits a decision. Drop the state of the trial, and any outcome that is meant for another version.
-	next := stored.afterTrial()
-	next.Unjudged = ""
-	if next.Outcome.For != s.Version {
-		next.Outcome = outcome{}
-	}
+	next := stored.withoutPendingDecision(s.Version)
 	if !afterTrial {
 		return next, nil
 	}
@@ -86,6 +86,17 @@ func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (
 	uncopied := s.NoCopy || stored.Uncopied
 	next.Outcome, err = s.checkWithoutCopy(l, next.Outcome, latest, other, uncopied)
 	return next, err
+}
+
+// withoutPendingDecision returns n as it is stored once no copy awaits a decision. That drops the state of the trial,
+// and any outcome that is not meant for the given version.
+func (n note) withoutPendingDecision(version string) note {
+	next := n.afterTrial()
+	next.Unjudged = ""
+	if next.Outcome.For != version {
+		next.Outcome = outcome{}
+	}
+	return next
 }
 
 // checkWithoutCopy checks the data after the version other has failed a trial for which there is no copy. recorded is

@@ -94,14 +94,9 @@ func (s *Set) prepareTrial(l layout, stored note, start Start) error {
 	}
 
 	if !s.NoCopy && !state.Uncopied {
-		state, err = s.copyForPrevious(l, state, start)
-		if err != nil && !start.Optional {
-			return noCopyError(start, err)
-		}
+		state, err = s.copyOrSkip(l, state, start)
 		if err != nil {
-			s.Logger.Warn("continuing without a copy of the data, because that check was skipped", "error", err)
-			state.Trial = start.Run
-			state.Uncopied = true
+			return err
 		}
 	}
 
@@ -112,6 +107,23 @@ func (s *Set) prepareTrial(l layout, stored note, start Start) error {
 		return noCopyError(start, err)
 	}
 	return nil
+}
+
+// copyOrSkip copies the data for the previous version, and returns the updated state. If that fails and the copy is
+// optional, the state records that this trial runs without one, and there is no error.
+func (s *Set) copyOrSkip(l layout, before note, start Start) (note, error) {
+	state, err := s.copyForPrevious(l, before, start)
+	if err == nil {
+		return state, nil
+	}
+	if !start.Optional {
+		return state, noCopyError(start, err)
+	}
+
+	s.Logger.Warn("continuing without a copy of the data, because that check was skipped", "error", err)
+	state.Trial = start.Run
+	state.Uncopied = true
+	return state, nil
 }
 
 // noCopyError returns the error of a trial that cannot protect the data of the previous version.

@@ -33,9 +33,7 @@ func (s *Set) makeLegacyCopies(l layout, version string) (dated string, err erro
 		return s.makeSharedLegacyCopies(l, legacyPath, dated)
 	}
 
-	// Reuse no earlier copy: remove one at legacyPath, which may lack an SQLite log, and add a timestamp to one at
-	// l.copyPath, which is outdated.
-	if err := errors.Join(remove(legacyPath), l.dateAll(only(version))); err != nil {
+	if err := l.retireEarlierCopies(legacyPath, version); err != nil {
 		return "", err
 	}
 	if legacyRestores {
@@ -53,6 +51,12 @@ func (s *Set) makeLegacyCopies(l layout, version string) (dated string, err erro
 			"use put-back --restore-data of this version", "version", version, "copy", dated)
 	}
 	return dated, nil
+}
+
+// retireEarlierCopies ensures that no earlier copy for version is reused. It removes the one at legacyPath, which may
+// lack an SQLite log, and adds a timestamp to the one at l.copyPath, which is outdated.
+func (l layout) retireEarlierCopies(legacyPath, version string) error {
+	return errors.Join(remove(legacyPath), l.dateAll(only(version)))
 }
 
 // makeSharedLegacyCopies copies the data to shared, where both library versions look for a copy, and to dated. The

@@ -31,10 +31,13 @@ func (l layout) copy(path, from string) error {
 	if info.IsDir() {
 		return createAtomically(path, func(next string) error { return l.copyDir(next, from) })
 	}
+	return l.copyFileWithLogs(path, from)
+}
 
-	// The data is a single file, perhaps with SQLite logs. walk visits the main file last, so its presence in the copy
-	// implies that the logs are complete.
-	err = l.walk(from, func(rest string, info fs.FileInfo) error {
+// copyFileWithLogs copies the single file from to path, with any SQLite logs. The main file is copied last, so its
+// presence in the copy implies that the logs are complete. After an error, the partial copy is removed.
+func (l layout) copyFileWithLogs(path, from string) error {
+	err := l.walk(from, func(rest string, info fs.FileInfo) error {
 		if rest == shmSuffix {
 			return nil // SQLite recreates its shared-memory file
 		}
@@ -95,14 +98,24 @@ type entry struct {
 // copyEntry durably copies a file or symbolic link, overwriting any file at to.
 func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 	if info.Mode()&fs.ModeSymlink != 0 {
-		target, err := os.Readlink(from)
-		if err != nil {
-			return err
-		}
-		_ = os.Remove(to)
-		return os.Symlink(target, to)
+		return copySymlink(to, from)
 	}
+	return copyRegularFile(to, from, info, progress)
+}
 
+// copySymlink creates a symbolic link at to with the same target as the link from, replacing any file there.
+func copySymlink(to, from string) error {
+	target, err := os.Readlink(from)
+	if err != nil {
+		return err
+	}
+	_ = os.Remove(to)
+	return os.Symlink(target, to)
+}
+
+// copyRegularFile durably copies the file from, described by info, overwriting any file at to. It ignores a failure to
+// set the metadata of an existing file, which another user may own.
+func copyRegularFile(to, from string, info fs.FileInfo, progress func()) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err
@@ -121,7 +134,7 @@ func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 	err = copyBytes(out, in, info.Size(), progress)
 	if err == nil {
 		metadataErr := copyMetadata(to, info)
-		if !existed { // another user may own an existing file
+		if !existed {
 			err = metadataErr
 		}
 	}
@@ -156,7 +169,23 @@ func rename(to, from string) error {
 		return err
 	}
 
-	// Give the logs their new names first, and keep the old ones until the main file has followed.
+	// The logs keep their old names too, until the main file has followed.
+	if err := duplicateLogs(to, from); err != nil {
+		return err
+	}
+
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	if err := durable.SyncDir(filepath.Dir(to)); err != nil {
+		return err
+	}
+	return removeLogs(from)
+}
+
+// duplicateLogs durably makes the SQLite logs of the file from available as logs of the file to: as hard links, or else
+// as copies. It skips the shared-memory file, which SQLite recreates.
+func duplicateLogs(to, from string) error {
 	for _, log := range logSuffixes() {
 		info, err := os.Lstat(from + log)
 		if err != nil || log == shmSuffix {
@@ -169,14 +198,7 @@ func rename(to, from string) error {
 			return err
 		}
 	}
-
-	if err := os.Rename(from, to); err != nil {
-		return err
-	}
-	if err := durable.SyncDir(filepath.Dir(to)); err != nil {
-		return err
-	}
-	return removeLogs(from)
+	return nil
 }
 
 // remove removes the copy at path, if it exists. A crash never leaves a partial copy that looks complete: a directory

@@ -173,14 +173,18 @@ func moveOut(to, from string, info fs.FileInfo) error {
 			return err
 		}
 	}
+	return removeOrTruncate(from, info)
+}
 
-	if err := os.Remove(from); err == nil || !info.Mode().IsRegular() {
+// removeOrTruncate removes the entry at path, described by info. A regular file that cannot be removed, such as a mount
+// point, is truncated instead, so that a stale log is never applied to the restored copy.
+func removeOrTruncate(path string, info fs.FileInfo) error {
+	err := os.Remove(path)
+	if err == nil || !info.Mode().IsRegular() {
 		return err
 	}
 
-	// The file cannot be removed, perhaps because it is a mount point. Truncate it, so that a stale log is never
-	// applied to the restored copy.
-	f, err := durable.OpenFile(from, os.O_WRONLY|os.O_TRUNC)
+	f, err := durable.OpenFile(path, os.O_WRONLY|os.O_TRUNC)
 	if err != nil {
 		return err
 	}

@@ -121,9 +121,7 @@ func (s *Set) undoRestore(l layout, n note) error {
 			return remove(k.path)
 		}
 
-		// Rename it, so that it becomes the copy for the target (restore.For).
-		prefix := strings.TrimSuffix(k.path, k.version)
-		return rename(prefix+versionInName(restore.For), k.path)
+		return k.reassignTo(restore.For)
 	})
 	if err != nil {
 		return err
@@ -137,6 +135,12 @@ func (s *Set) undoRestore(l layout, n note) error {
 	}
 	s.Logger.Warn("the rollback failed, and the data of this version were restored", "which_means", plan.Outcome.Text)
 	return nil
+}
+
+// reassignTo renames the undated copy k, whose path ends in its version, so that it becomes the copy for version.
+func (k keptCopy) reassignTo(version string) error {
+	prefix := strings.TrimSuffix(k.path, k.version)
+	return rename(prefix+versionInName(version), k.path)
 }
 
 // describeUndo returns the operator's report on the reversal of restore, in which the data that the rollback's target

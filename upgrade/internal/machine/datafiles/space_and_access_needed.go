@@ -33,7 +33,7 @@ func (s *Set) Needs() Needs {
 		Path:            l.path,
 		Dir:             filepath.Dir(l.home),
 		EarlierCopies:   l.legacyCanCopy(),
-		EarlierRestores: l.legacyCanRestore() && l.legacyHome() == l.path,
+		EarlierRestores: l.legacyRestoresInPlace(),
 	}
 	if !exists(needs.Dir) { // it would be created in its parent
 		needs.Dir = filepath.Dir(needs.Dir)
@@ -66,6 +66,12 @@ func (s *Set) Needs() Needs {
 		return nil
 	})
 	return needs
+}
+
+// legacyRestoresInPlace reports whether a binary with an older library version can restore the data, and looks for its
+// copy next to the resolved path. It does not if the data path is itself a symbolic link.
+func (l layout) legacyRestoresInPlace() bool {
+	return l.legacyCanRestore() && l.legacyHome() == l.path
 }
 
 // checkCopyable returns why the file or directory at path could not be copied and restored, or nil. It adds its owner

@@ -178,11 +178,7 @@ func (s *Started) BootAs(p binfile.Program) error {
 		return err
 	}
 
-	// Only earlier starts have failed, so leave out this one if Probe has counted it.
-	beforeStart := state
-	if s.countedEarly {
-		beforeStart.Starts = max(0, state.Starts-1)
-	}
+	beforeStart := s.withoutThisStart(state)
 	whyUnfit := s.selfCheck(state)
 	found, err := s.Look(beforeStart, whyUnfit != "")
 	if err != nil {
@@ -226,6 +222,14 @@ func (s *Started) BootAs(p binfile.Program) error {
 		s.PutBackWhy = notice.Why
 	}
 	return serveErr
+}
+
+// withoutThisStart returns state as it was before Probe counted this start, since only earlier starts can have failed.
+func (s *Started) withoutThisStart(state journal.Journal) journal.Journal {
+	if s.countedEarly {
+		state.Starts = max(0, state.Starts-1)
+	}
+	return state
 }
 
 // startTrial counts this start of the new binary, and starts the timers of its trial.

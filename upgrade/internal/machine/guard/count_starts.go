@@ -41,15 +41,7 @@ func Begin(id Identity, back RestoreFunc) {
 		return
 	}
 
-	trace := crashlog.Trace{Program: location, Run: state.Run}
-	switch {
-	case state.Phase == journal.PhaseReturning: // the trial has failed
-		trace.End()
-	case !state.Idle(): // a turn or trial is in progress
-		trace.Start()
-	case state.Bake.Active(): // the accepted binary is observed
-		crashlog.CatchPanics(location)
-	}
+	captureCrashOutput(location, &state)
 
 	program, err := binfile.Find()
 	if err != nil {
@@ -73,6 +65,19 @@ func Begin(id Identity, back RestoreFunc) {
 	if isServer {
 		crashlog.ForgetStop(location, 0) // a recorded stop is that of the preceding process
 		crashlog.MarkStops(location)
+	}
+}
+
+// captureCrashOutput starts or ends the recording of crash output for the binary at location, as its journal requires.
+func captureCrashOutput(location binfile.Program, state *journal.Journal) {
+	trace := crashlog.Trace{Program: location, Run: state.Run}
+	switch {
+	case state.Phase == journal.PhaseReturning: // the trial has failed
+		trace.End()
+	case !state.Idle(): // a turn or trial is in progress
+		trace.Start()
+	case state.Bake.Active(): // the accepted binary is observed
+		crashlog.CatchPanics(location)
 	}
 }
 
@@ -211,19 +216,22 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 			j.Starts = max(0, j.Starts-1)
 		}
 		j.Unhealthy += unhealthy
-		if j.Guard == nil {
-			return // there is no automatic rollback
-		}
-
-		switch {
-		case stopped.Why != "":
-			failNextStart(j, stopped)
-		case j.Unhealthy >= j.Guard.Confirm:
-			// The total counts, since each start may be stopped before its own deadline.
-			failNextStart(j, journal.CauseUnready.Failure(
-				"was unhealthy for a total of %v during its trial%s", j.Unhealthy.Round(time.Second), MoreTime))
-		}
+		failNextStartIfOverdue(j, stopped)
 	})
+}
+
+// failNextStartIfOverdue makes the next start roll back if stopped holds a failure, or the binary has been unhealthy
+// for too long. The total of all starts counts, since each may be stopped before its own deadline.
+func failNextStartIfOverdue(j *journal.Journal, stopped journal.Failure) {
+	switch {
+	case j.Guard == nil:
+		// There is no automatic rollback.
+	case stopped.Why != "":
+		failNextStart(j, stopped)
+	case j.Unhealthy >= j.Guard.Confirm:
+		failNextStart(j, journal.CauseUnready.Failure(
+			"was unhealthy for a total of %v during its trial%s", j.Unhealthy.Round(time.Second), MoreTime))
+	}
 }
 
 // failNextStart makes the next start of the binary on trial roll back, by using up its allowed starts. It records why
@@ -244,21 +252,26 @@ func (t *trial) takeUnhealthyTime(g *journal.Guard, start, now time.Time) (first
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	first = !t.uncounted // every call sets this flag
+	first = !t.survived
+	t.survived = true
 
-	// t.tallied is the time of the previous call, or start if there was none.
+	elapsed := t.advanceTally(start, now)
+	if !failing {
+		return first, 0
+	}
+	return first, max(0, min(elapsed, g.Lasts)) // capped, since the process may have been frozen
+}
+
+// advanceTally returns the time from the previous call until now, without outages of the record. The first call
+// measures from start. The caller holds t.mu.
+func (t *trial) advanceTally(start, now time.Time) time.Duration {
 	if t.tallied.IsZero() {
 		t.tallied = start
 	}
-
 	outages := t.outages.total(now)
-	if failing {
-		elapsed := now.Sub(t.tallied) - (outages - t.outagesAtTallied)
-		unhealthy = max(0, min(elapsed, g.Lasts)) // capped, since the process may have been frozen
-	}
+	elapsed := now.Sub(t.tallied) - (outages - t.outagesAtTallied)
 
-	t.uncounted = true
 	t.tallied = now
 	t.outagesAtTallied = outages
-	return first, unhealthy
+	return elapsed
 }

@@ -43,7 +43,12 @@ func (s *Started) countRelapse() bool {
 	if s.countedEarly {
 		return true // Probe has already recorded this start
 	}
+	return s.recordStartAfterSetback(setback)
+}
 
+// recordStartAfterSetback writes setback to the journal, updated with this start and any crash of the last process.
+// Once no crashes are left, it excuses the release that was rolled back. It reports whether the write succeeded.
+func (s *Started) recordStartAfterSetback(setback journal.Setback) bool {
 	// Running is still set if the last process did not announce its exit. An exec by that process is no crash.
 	lastCrashed := setback.Running && !s.isExecOf(setback.Process)
 	if lastCrashed {

@@ -82,18 +82,25 @@ func (s *Started) countObservedStart(bake journal.Bake) error {
 		j.Bake.Killed = false
 		j.Bake.Process = s.ProcessID
 
-		// Set Running, so that an exit of this process counts as a crash. After a requested stop, a start may fail for
-		// a changed setting instead. Unless every exit counts, Running is then set only once the process is healthy.
-		if j.Bake.Recovering || j.Bake.CountsEveryExit() {
+		if countsExitFromStart(&j.Bake) {
 			j.Bake.Running = true
 		}
-
-		// Forget a recorded watchdog that does not monitor this process.
-		if !s.Watchdog.Is(j.Bake.WatchdogPID) {
-			j.Bake.WatchdogPID = 0
-			j.Bake.WitnessPID = 0
-		}
+		s.forgetUnrelatedWatchdog(&j.Bake)
 	})
+}
+
+// countsExitFromStart reports whether an exit counts as a crash even before the process has become healthy. After a
+// requested stop it normally does not, because the start may fail for a changed setting.
+func countsExitFromStart(bake *journal.Bake) bool {
+	return bake.Recovering || bake.CountsEveryExit()
+}
+
+// forgetUnrelatedWatchdog removes the recorded watchdog from bake, unless it monitors this process.
+func (s *Started) forgetUnrelatedWatchdog(bake *journal.Bake) {
+	if !s.Watchdog.Is(bake.WatchdogPID) {
+		bake.WatchdogPID = 0
+		bake.WitnessPID = 0
+	}
 }
 
 // ExpectExit records that this process is exiting on request, if its crashes are being counted after an upgrade or

@@ -158,13 +158,18 @@ func (s *Started) watchDescriptors() {
 			case s.MayReject():
 				s.Reject(why)
 			case state.Bakes() && state.AcceptedReversal().Allows():
-				// The binary is accepted already. It restarts as after a crash, and the new start rolls back.
-				undo := s.passOnFailure(why)
-				_ = s.StartOver()
-				undo()
+				s.restartAcceptedBinary(why)
 				exhaustedFor = 0 // the exec has failed, and is tried again later
 			}
 		}
 		time.Sleep(time.Second)
 	}
+}
+
+// restartAcceptedBinary restarts the binary as after a crash, so that the new start rolls it back because of why.
+// It returns only if the exec fails.
+func (s *Started) restartAcceptedBinary(why journal.Failure) {
+	undo := s.passOnFailure(why)
+	_ = s.StartOver()
+	undo()
 }

@@ -204,17 +204,22 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	waitErr := cmd.Wait()
 	_ = subprocess.KillGroup(cmd) // kill any children of the probe
 
-	// A server may reap every child. The exit status is then lost, and the answer decides.
-	reaped := len(data) > 0 && errors.Is(waitErr, syscall.ECHILD)
 	switch {
 	case ctx.Err() != nil:
 		return Answer{}, fmt.Errorf("upgrade: probe: the new binary hangs: %w%s", context.Cause(ctx), output)
-	case subprocess.Failed(waitErr) && !reaped:
+	case probeHasFailed(waitErr, data):
 		return Answer{}, fmt.Errorf("upgrade: probe: the new binary fails with %w%s", waitErr, output)
 	case readErr != nil:
 		return Answer{}, fmt.Errorf("upgrade: probe: %w", readErr)
 	}
 	return parseProbeAnswer(data, nonce, output)
+}
+
+// probeHasFailed reports whether waitErr, the result of waiting for a probe, shows a failure. A server may reap every
+// child, which loses the exit status. That is no failure if the probe has written an answer.
+func probeHasFailed(waitErr error, written []byte) bool {
+	statusLost := len(written) > 0 && errors.Is(waitErr, syscall.ECHILD)
+	return subprocess.Failed(waitErr) && !statusLost
 }
 
 // parseProbeAnswer decodes data, the answer of a probe, which must repeat nonce. Errors end with the probe's output.

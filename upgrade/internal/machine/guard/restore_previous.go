@@ -166,12 +166,8 @@ func (s *Started) CheckRestorable(ctx context.Context) error {
 		return err
 	default:
 		defer installed.Close()
-		origin, err := originOf(ctx, installed, binaries)
-		if err != nil {
+		if err := s.checkNotReplaced(ctx, installed, binaries); err != nil {
 			return err
-		}
-		if origin == swap.Foreign {
-			return fmt.Errorf("%s was replaced externally, and is left in place: %w", s.Program.Path, swap.ErrChanged)
 		}
 	}
 
@@ -182,6 +178,19 @@ func (s *Started) CheckRestorable(ctx context.Context) error {
 	if previous != swap.OldBinary {
 		found := journal.Found{Previous: previous}
 		return errors.New(found.WhyNoRollback())
+	}
+	return nil
+}
+
+// checkNotReplaced returns an error unless the installed file is one of the two binaries of the upgrade. A rollback
+// must not overwrite any other.
+func (s *Started) checkNotReplaced(ctx context.Context, installed binfile.Program, binaries swap.Pair) error {
+	origin, err := originOf(ctx, installed, binaries)
+	if err != nil {
+		return err
+	}
+	if origin == swap.Foreign {
+		return fmt.Errorf("%s was replaced externally, and is left in place: %w", s.Program.Path, swap.ErrChanged)
 	}
 	return nil
 }

@@ -79,23 +79,28 @@ func (s *Started) reexec(why journal.Failure) error {
 	// The exec has failed. An application that can resume keeps serving.
 	server := s.Trial.runningServer()
 	canResume := server == nil || !server.Stops
-	if canResume {
-		s.Watchdog.Over()
-		undoDrain()
-		if server != nil {
-			server.Log.Error("the previous binary was restored, but could not be started; start the server again",
-				"error", err)
-		}
+	if !canResume {
+		s.exitAfterFailedExec(server, err)
 		return err
 	}
 
-	// Any other has to exit. Leave the watchdog running, so that it then starts the installed binary.
+	s.Watchdog.Over()
+	undoDrain()
+	if server != nil {
+		server.Log.Error("the previous binary was restored, but could not be started; start the server again",
+			"error", err)
+	}
+	return err
+}
+
+// exitAfterFailedExec makes the process exit, because its application has stopped for good and the exec has failed with
+// execErr. It leaves the watchdog running, so that the watchdog then starts the installed binary.
+func (s *Started) exitAfterFailedExec(server *Server, execErr error) {
 	server.Dead(fmt.Errorf("the previous binary was restored and the application stopped, "+
-		"but the binary could not be started: %w; start the server again", err))
+		"but the binary could not be started: %w; start the server again", execErr))
 	if !server.AwaitParked() {
 		s.Exit(1) // Run hangs, and would never return that error
 	}
-	return err
 }
 
 // stopApplication drains clients and stops the application for a rollback, if Run has been called. undo admits clients

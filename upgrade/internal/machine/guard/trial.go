@@ -34,8 +34,8 @@ type trial struct {
 	shutOutSince time.Time // since when the member cannot join a reachable cluster; otherwise zero
 	shutOutWhy   string    // the reason, as a phrase that follows the version
 
-	uncounted bool      // this start has been removed from the count
-	tallied   time.Time // the journal includes the unhealthy time up to this point
+	survived bool      // this start has survived, and was removed from the count of short-lived starts
+	tallied  time.Time // the journal includes the unhealthy time up to this point
 
 	settled bool // the binary was confirmed, or its rollback failed
 

@@ -43,19 +43,8 @@ func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	// StillStarting and Prolong restart the countdown.
-	countdownStart := start
-	earlierOutages := t.outagesAtProgress
-	if t.lastProgress.After(countdownStart) {
-		countdownStart = t.lastProgress
-	}
-	if t.prolonged.After(countdownStart) {
-		countdownStart = t.prolonged
-		earlierOutages = t.outagesAtProlonged
-	}
-
-	// Outages of the record pause it.
-	paused := t.outages.total(now) - earlierOutages
+	countdownStart, earlierOutages := t.latestCountdownStart(start)
+	paused := t.outages.total(now) - earlierOutages // outages of the record pause the countdown
 	deadline := countdownStart.Add(g.Confirm + paused)
 
 	// A restore or replay that advances may take longer.
@@ -63,6 +52,19 @@ func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 		return replay
 	}
 	return deadline
+}
+
+// latestCountdownStart returns when the countdown of a process started at start last began, and the total time of
+// outages before that. StillStarting and Prolong restart the countdown. The caller holds t.mu.
+func (t *trial) latestCountdownStart(start time.Time) (at time.Time, earlierOutages time.Duration) {
+	at = start
+	if t.lastProgress.After(at) {
+		at = t.lastProgress
+	}
+	if t.prolonged.After(at) {
+		return t.prolonged, t.outagesAtProlonged
+	}
+	return at, t.outagesAtProgress
 }
 
 // replayDeadline returns the deadline that follows from the last progress in restoring a snapshot or replaying the log.

@@ -126,10 +126,7 @@ func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 
 	since := t.describeCountdownStart()
 	if !t.ran {
-		if t.lastProgress.IsZero() {
-			return journal.CauseUnready.Failure("did not become ready within %v", g.Confirm)
-		}
-		return journal.CauseUnready.Failure("did not become ready within %v after %s", g.Confirm, since)
+		return t.neverReady(g, since)
 	}
 
 	// Losing contact with the cluster is no failure, but being unable to join a reachable cluster is.
@@ -149,6 +146,15 @@ func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 	}
 	return journal.CauseUnready.Failure("did not stay healthy for %v within %v after %s",
 		g.MinHealthy, g.Confirm, since)
+}
+
+// neverReady returns the failure of a binary that has not called Run by its deadline. since describes the start of the
+// countdown, and is mentioned only if the application has reported progress. The caller holds t.mu.
+func (t *trial) neverReady(g journal.Guard, since string) journal.Failure {
+	if t.lastProgress.IsZero() {
+		return journal.CauseUnready.Failure("did not become ready within %v", g.Confirm)
+	}
+	return journal.CauseUnready.Failure("did not become ready within %v after %s", g.Confirm, since)
 }
 
 // describeCountdownStart names the event that last started the countdown, as a phrase that follows "after". t.mu must

@@ -82,13 +82,8 @@ func (j *Judge) judgeRejections(r *route) Finding {
 		return Finding{}
 	}
 
-	// Estimate in how many seconds of the streak the previous binary would have served the route. The estimate uses
-	// time rather than a count of rejections, so that a client cannot speed it up.
-	missedSeconds := r.pace * float64(streak.last-max(streak.lastGood, j.firstRequest))
-	neededSeconds := float64(limits.MinFailedSeconds)
-	if streak.lastGood > 0 { // the route has worked with this binary, so the gap must be too long for chance
-		neededSeconds = -math.Log(limits.MaxChance)
-	}
+	missedSeconds := j.missedServiceSeconds(r)
+	neededSeconds := streak.missedSecondsForAlarm()
 
 	asFailures := j.judgeRoute(r, "") // the finding of the general rule for consecutive failures
 	if asFailures.Verdict >= Degraded && missedSeconds >= neededSeconds {
@@ -98,6 +93,22 @@ func (j *Judge) judgeRejections(r *route) Finding {
 		return asFailures.atMost(Doubt)
 	}
 	return Finding{}
+}
+
+// missedServiceSeconds estimates in how many seconds since the last success on r the previous binary would have served
+// that route. The estimate uses time rather than a count of rejections, so that a client cannot speed it up.
+func (j *Judge) missedServiceSeconds(r *route) float64 {
+	streak := &r.successes
+	return r.pace * float64(streak.last-max(streak.lastGood, j.firstRequest))
+}
+
+// missedSecondsForAlarm returns how many seconds of missed service raise the alarm. If the route has worked with this
+// binary, the gap must be too long for chance.
+func (s *failureStreak) missedSecondsForAlarm() float64 {
+	if s.lastGood > 0 {
+		return -math.Log(limits.MaxChance)
+	}
+	return float64(limits.MinFailedSeconds)
 }
 
 // rejectionsJustifyDoubt reports whether the rejections on r, which are too few for a verdict, are worth a longer

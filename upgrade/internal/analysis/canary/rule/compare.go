@@ -67,17 +67,22 @@ func New(b Baseline) *Judge {
 	}
 
 	for _, r := range j.routes {
-		// A rare route, or one with open streams, may not have shown an outage that was already under way.
-		mayHideOutage := !r.old.established() || r.old.Open >= 1
-		if mayHideOutage && b.Total.alreadyFailing() {
-			r.old.Streak = b.Total.Streak
-		}
+		r.inheritOutage(b.Total)
 
 		ofSuccesses := r.old.Recent / max(allSuccesses, math.SmallestNonzeroFloat32)
 		ofStreams := r.old.Open / max(allStreams, b.Total.Seconds, 1) // small for a route that is seldom open
 		r.share = float64(max(ofSuccesses, ofStreams))
 	}
 	return j
+}
+
+// inheritOutage copies to r an outage of the whole previous binary, whose profile is total. It does so only for a rare
+// route or one with open streams, which may not have shown that outage itself.
+func (r *route) inheritOutage(total Profile) {
+	mayHideOutage := !r.old.established() || r.old.Open >= 1
+	if mayHideOutage && total.alreadyFailing() {
+		r.old.Streak = total.Streak
+	}
 }
 
 // Skip advances the clock by a second in which failures prove nothing, for example because the binary is not ready. It

@@ -110,6 +110,20 @@ func (j *Judge) scoreWindow() {
 	}
 }
 
+// scoreFailureCount reports whether w has too many failures, and adds that answer to the error score. A window that is
+// worse than the baseline, and would exceed the limit with one more failure, is no evidence and is not scored.
+func (j *Judge) scoreFailureCount(w window) (tooMany bool) {
+	failed := float64(w.Failed)
+	limit := limits.ErrorFactor*w.oldFailed + limits.ErrorMargin*float64(w.Ended())
+	tooMany = failed > limit
+
+	borderline := failed <= limit && failed > max(limit-1, w.oldFailed)
+	if !borderline {
+		j.errors.add(tooMany)
+	}
+	return tooMany
+}
+
 // scoreErrors compares the error rate of the complete window w with the previous binary's.
 func (j *Judge) scoreErrors(w window) {
 	// j.suspect sums the windows since the error score was last zero, for the rates that a finding reports.
@@ -118,24 +132,22 @@ func (j *Judge) scoreErrors(w window) {
 	}
 	j.suspect.add(w)
 
-	failed := float64(w.Failed)
-	limit := limits.ErrorFactor*w.oldFailed + limits.ErrorMargin*float64(w.Ended())
-	tooMany := failed > limit
-
-	// A small window that misses the limit by a single failure is no evidence either way.
-	borderline := failed <= limit && failed > max(limit-1, w.oldFailed)
-	if !borderline {
-		j.errors.add(tooMany)
-	}
+	tooMany := j.scoreFailureCount(w)
 	j.gradeErrors(w)
 
 	if tooMany {
-		percent := 100 / float64(j.suspect.Ended())
-		text := fmt.Sprintf("fails %.1f%% of its requests, up from %.1f%%",
-			float64(j.suspect.Failed)*percent, j.suspect.oldFailed*percent)
-		worst := j.worst(func(r *route) float64 { return r.extraFailures })
-		j.errors.cause = Finding{Text: text}.withRoute(worst)
+		j.errors.cause = j.describeErrorRate()
 	}
+}
+
+// describeErrorRate returns a finding, without a verdict, that states the error rate of the suspect windows and that of
+// the previous binary. It names the route with the most additional failures.
+func (j *Judge) describeErrorRate() Finding {
+	percent := 100 / float64(j.suspect.Ended())
+	text := fmt.Sprintf("fails %.1f%% of its requests, up from %.1f%%",
+		float64(j.suspect.Failed)*percent, j.suspect.oldFailed*percent)
+	worst := j.worst(func(r *route) float64 { return r.extraFailures })
+	return Finding{Text: text}.withRoute(worst)
 }
 
 // scoreLatency compares the latency of the complete window w with the previous binary's.

@@ -158,19 +158,22 @@ func (h *habitCheck) add(now int, c traffic.Counts, starting bool) {
 		return // with such a baseline, only an empty response is evidence
 	}
 	h.count(c.Outline)
+	h.countEvidenceOfLoss(now, starting)
 
-	// h.responses counts the responses that are evidence of a loss, from the second h.first to h.last. The count
-	// restarts if nothing was lost before this response, because a key that appears late needs its own evidence of
-	// being empty.
+	h.loss = h.describeLoss()
+	h.oneEmptyList = h.lostOnlyOneList()
+}
+
+// countEvidenceOfLoss counts one response, inspected in the second now, as evidence of a lost habit. The count restarts
+// while the application is starting. It also restarts if nothing was lost before this response, because a key that
+// appears late needs its own evidence of being empty.
+func (h *habitCheck) countEvidenceOfLoss(now int, starting bool) {
 	if starting || h.loss == "" || h.responses == 0 {
 		h.responses = 0
 		h.first = now
 	}
 	h.responses++
 	h.last = now
-
-	h.loss = h.describeLoss()
-	h.oneEmptyList = h.lostOnlyOneList()
 }
 
 // count notes which habits one inspected response shows, and where the response may have hidden others.

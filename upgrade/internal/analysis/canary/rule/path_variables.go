@@ -121,9 +121,12 @@ func (p position) variableValues(full bool) []string {
 	if len(p) > limit {
 		return p.quietValues()
 	}
+	return p.steadilyArrivingValues()
+}
 
-	// New values keep arriving at a variable, each used once. A client's first page may also use many fixed names
-	// once, but all at the same time.
+// steadilyArrivingValues returns the segments that were used only once, if they have arrived at enough different times
+// to be values of a variable. A client's first page may also use many fixed names once, but all at the same time.
+func (p position) steadilyArrivingValues() []string {
 	var usedOnce []string
 	arrivalTimes := map[int]bool{}
 	for word, v := range p {
@@ -175,11 +178,15 @@ func (b *Baseline) mergeVariable(full bool, merged map[string]string) bool {
 		}
 	}
 
-	// The result of an earlier merge may just have been merged again.
+	followRepeatedMerges(merged)
+	return len(words) > 0
+}
+
+// followRepeatedMerges updates merged, which maps old route names to new ones, where a new name has been merged again.
+func followRepeatedMerges(merged map[string]string) {
 	for name, newName := range merged {
 		if final, mergedAgain := merged[newName]; mergedAgain {
 			merged[name] = final
 		}
 	}
-	return len(words) > 0
 }

@@ -79,11 +79,16 @@ func (j *Judge) AddResources(r Resources) (collect bool) {
 	compare(cpuUse, r.CPU, old.CPU, limits.CPUMargin,
 		"uses %.2f CPU cores, up from at most %.2f")
 
-	// The heap size comes from the last garbage collection, and a quiet process seldom collects. Ask for a collection
-	// when the heap first looks too large, and again before that raises the alarm.
-	heapScore := j.resources[heapUse].points
-	if heapScore <= heapScoreBefore {
+	return j.wantsCollection(heapScoreBefore)
+}
+
+// wantsCollection reports whether a garbage collection is needed, given the heap's score before the latest sample. The
+// heap size comes from the last collection, and a quiet process seldom collects. So one is needed when the heap first
+// looks too large, and again just before that raises the alarm.
+func (j *Judge) wantsCollection(scoreBefore int) bool {
+	points := j.resources[heapUse].points
+	if points <= scoreBefore {
 		return false
 	}
-	return heapScore == 1 || heapScore == limits.AlarmScore-1
+	return points == 1 || points == limits.AlarmScore-1
 }

@@ -62,11 +62,7 @@ func (p *Profile) add(c traffic.Counts) {
 
 	// A second with only open streams does not decay the rates.
 	if c.Ended() > 0 {
-		p.Ended = p.Ended*decay + float32(c.Ended())
-		p.Good = p.Good*decay + float32(c.Good)
-		p.Failed = p.Failed*decay + float32(c.Failed)
-		p.LogLatency = p.LogLatency*decay + float32(c.LogLatency)
-		p.LogSquares = p.LogSquares*decay + float32(c.LogLatency*c.LogLatency)/float32(max(1, c.Good))
+		p.addEndedRequests(c)
 	}
 	p.Slowest = max(time.Duration(float64(p.Slowest)*decay), c.Slowest)
 
@@ -74,20 +70,34 @@ func (p *Profile) add(c traffic.Counts) {
 		p.Habits = p.Habits.with(c.Outline)
 	}
 
-	// Older library versions read these instead of Habits.
-	if c.Content {
-		p.Content = p.Content*decay + 1
-		p.Empty *= decay
-	} else if c.Empty {
-		p.Content *= decay
-		p.Empty = p.Empty*decay + 1
-	}
+	p.addContentForOlderLibrary(c)
 
 	if c.Works() {
 		p.Streak = 0
 	} else {
 		p.FailedSeconds++
 		p.Streak++
+	}
+}
+
+// addEndedRequests decays the sums about the results and latency of requests, and adds those that have ended in c.
+func (p *Profile) addEndedRequests(c traffic.Counts) {
+	p.Ended = p.Ended*decay + float32(c.Ended())
+	p.Good = p.Good*decay + float32(c.Good)
+	p.Failed = p.Failed*decay + float32(c.Failed)
+	p.LogLatency = p.LogLatency*decay + float32(c.LogLatency)
+	p.LogSquares = p.LogSquares*decay + float32(c.LogLatency*c.LogLatency)/float32(max(1, c.Good))
+}
+
+// addContentForOlderLibrary counts whether the responses in c had a body. Older library versions read these sums
+// instead of Habits.
+func (p *Profile) addContentForOlderLibrary(c traffic.Counts) {
+	if c.Content {
+		p.Content = p.Content*decay + 1
+		p.Empty *= decay
+	} else if c.Empty {
+		p.Content *= decay
+		p.Empty = p.Empty*decay + 1
 	}
 }
 

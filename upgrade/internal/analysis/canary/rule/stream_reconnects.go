@@ -13,30 +13,36 @@ import (
 func (j *Judge) judgeSubscribers() Finding {
 	var worst Finding
 	for _, r := range j.routes {
-		// Only a busy route that has not worked since the restart is judged.
-		failures := &r.successes // the requests since the last success
-		if failures.lastGood > 0 || r.share < limits.BusyShare || r.name == traffic.Other {
-			continue
+		if r.mayHaveLockedOutSubscribers() {
+			found := r.judgeLockout(j.now)
+			worst = worst.Worse(j.labelRoute(found.withRoute(r), finding.Outage, r))
 		}
-
-		// Skip a route that has not turned its subscribers away, unless an earlier call has found them locked out.
-		if !r.lockedOut && !r.turnedSubscribersAway() {
-			continue
-		}
-
-		// The subscribers count as locked out once they have stopped trying. Until then there is only doubt.
-		stoppedTrying := j.now-failures.last >= limits.LockoutSeconds
-		if stoppedTrying {
-			r.lockedOut = true
-		}
-
-		found := Finding{Verdict: Doubt}
-		if r.lockedOut {
-			found = Finding{Verdict: Degraded, Text: fmt.Sprintf("has let none of %d streams reconnect", r.old.Streams)}
-		}
-		worst = worst.Worse(j.labelRoute(found.withRoute(r), finding.Outage, r))
 	}
 	return worst
+}
+
+// mayHaveLockedOutSubscribers reports whether r is a busy route that has not worked since the restart, and has turned
+// its subscribers away.
+func (r *route) mayHaveLockedOutSubscribers() bool {
+	hasWorked := r.successes.lastGood > 0
+	if hasWorked || r.share < limits.BusyShare || r.name == traffic.Other {
+		return false
+	}
+	return r.lockedOut || r.turnedSubscribersAway()
+}
+
+// judgeLockout judges a route that has turned its subscribers away. There is only doubt while they keep trying. Once
+// they have stopped, the route is marked as locked out for good. now counts seconds, like Judge.now.
+func (r *route) judgeLockout(now int) Finding {
+	lastAttempt := r.successes.last
+	if now-lastAttempt >= limits.LockoutSeconds {
+		r.lockedOut = true
+	}
+
+	if !r.lockedOut {
+		return Finding{Verdict: Doubt}
+	}
+	return Finding{Verdict: Degraded, Text: fmt.Sprintf("has let none of %d streams reconnect", r.old.Streams)}
 }
 
 // turnedSubscribersAway reports whether the route had working streams before the restart, and its failure streak has
