@@ -70,9 +70,13 @@ func (s *Started) reportBoot() {
 		return
 	}
 
-	// The watchdog is left from a restart or rollback. If the server is stopped before Run, that watchdog must not
-	// start it again, so intercept the stop signals, unless that is done already.
-	if s.stopCatching == nil {
+	s.prepareLeftoverWatchdog()
+}
+
+// prepareLeftoverWatchdog deals with a watchdog that is left from a restart or rollback. That watchdog must not restart
+// a server that is stopped before Run, so the stop signals are intercepted.
+func (s *Started) prepareLeftoverWatchdog() {
+	if s.stopCatching == nil { // they are not intercepted yet
 		handleStops := s.interceptStop()
 		handleStops()
 	}

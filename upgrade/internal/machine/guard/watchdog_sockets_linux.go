@@ -19,8 +19,13 @@ func (v *SocketView) closed(inodes []uint64) (closed []uint64, known bool) {
 		return nil, true
 	}
 
-	// Rebuild v.at. Each socket counts as closed until a scan finds it.
-	closed = inodes
+	return v.rescanDescriptors(dir, inodes)
+}
+
+// rescanDescriptors rebuilds v.at from dir, the descriptor directory of the process, and returns the inodes that it has
+// not found there. known is false if the descriptors cannot be read.
+func (v *SocketView) rescanDescriptors(dir string, inodes []uint64) (closed []uint64, known bool) {
+	closed = inodes // each socket counts as closed until a scan finds it
 	v.at = make(map[uint64]string, len(inodes))
 	found := func(inode uint64) bool { return v.at[inode] != "" }
 

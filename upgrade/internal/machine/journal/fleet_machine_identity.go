@@ -67,34 +67,39 @@ func (j *Journal) Adopt(here Fleet) {
 	switch {
 	case otherFleet:
 		j.forgetMember()
-
-		// The other fleet's runs and schema must not roll back or outdate this fleet.
-		j.Bake = Bake{}
-		j.Analysis = Analysis{}
-
-		// If the running binary forbids a rollback, mark that as already shared, so that it is not announced to this
-		// fleet.
-		if target := j.Target(); target != nil && target.Shut {
-			j.Fleet.Shared = target.New
-		}
-
+		j.forgetOtherFleet()
 	case otherMachine:
 		j.forgetMember()
-
-		// The machine may merely get another host name at each start, and during a turn the member must keep its ID. In
-		// that case, return to the identity of the journal's writer. The first start after the turn then finds the
-		// difference again, and renews the ID.
 		generatedID := here.Member != "" && writer.Member != "" // the library, not the application, chooses the ID
 		if generatedID && !j.Idle() {
-			j.Fleet.Member = writer.Member
-			j.Fleet.Host = writer.Host
-			j.Fleet.Place = writer.Place
+			j.keepIdentityDuringTurn(writer)
 		}
 	}
 
 	if j.Fleet.Member == "" {
 		j.Fleet.Member = here.Member
 	}
+}
+
+// forgetOtherFleet drops the state of the fleet that wrote j, whose runs and schema must not roll back or outdate this
+// fleet.
+func (j *Journal) forgetOtherFleet() {
+	j.Bake = Bake{}
+	j.Analysis = Analysis{}
+
+	// If the running binary forbids a rollback, mark that as already shared, so that it is not announced to this fleet.
+	if target := j.Target(); target != nil && target.Shut {
+		j.Fleet.Shared = target.New
+	}
+}
+
+// keepIdentityDuringTurn returns j to the identity of its writer. The machine may merely get another host name at each
+// start, and a member must keep its ID during a turn. The first start after the turn finds the difference again, and
+// renews the ID.
+func (j *Journal) keepIdentityDuringTurn(writer Fleet) {
+	j.Fleet.Member = writer.Member
+	j.Fleet.Host = writer.Host
+	j.Fleet.Place = writer.Place
 }
 
 // forgetMember removes from a copied journal the state of the member that wrote it.

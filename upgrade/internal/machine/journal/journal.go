@@ -261,10 +261,7 @@ func (j Journal) RolledBack(kept bool) Journal {
 	next.PutBack = j.Why
 	next.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
 
-	// Normally no rollback target remains. But if the failed binary was itself installed by a rollback (j.Back), it
-	// stays the target for another attempt. In j.Kept, Old is that target, and New is the binary that runs again now.
-	failedWasTarget := j.Kept != nil && j.Kept.Old == j.New && j.Kept.New == j.Old
-	if j.Back && failedWasTarget && kept {
+	if kept && j.failedAsRollbackTarget() { // the failed binary stays the target, for another attempt
 		next.Kept = j.Kept
 	}
 
@@ -284,6 +281,16 @@ func (j Journal) RolledBack(kept bool) Journal {
 		next.Blame(FailedBinary{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
 	}
 	return next
+}
+
+// failedAsRollbackTarget reports whether the failed binary j.New was itself installed by a rollback, and j.Kept still
+// describes that rollback.
+func (j Journal) failedAsRollbackTarget() bool {
+	if !j.Back || j.Kept == nil {
+		return false
+	}
+	// In j.Kept, Old is the rollback's target, and New is the binary that it replaced.
+	return j.Kept.Old == j.New && j.Kept.New == j.Old
 }
 
 // IsRollback reports whether a rollback installed New, from a kept binary or from its archive.
@@ -311,17 +318,21 @@ func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
 	next.NewVersion = target.NewVersion
 	next.Failed = j.failedExcept(target.Old)
 
-	// If the removed binary was itself installed by a rollback, that rollback has now failed. Keep it possible for
-	// another attempt, which goes in the opposite direction of target.
+	// If the removed binary was itself installed by a rollback, that rollback has now failed. Permit another attempt.
 	if j.Bake.Restored {
-		next.Kept = &RollbackTarget{
-			Old:        target.New, // that attempt reinstalls the binary that is removed now
-			OldVersion: target.NewVersion,
-			New:        target.Old, // and removes the one that is restored now
-			NewVersion: target.OldVersion,
-		}
+		next.Kept = oppositeRollback(target)
 	}
 	return next
+}
+
+// oppositeRollback returns the rollback that undoes the rollback to target, by reinstalling the removed binary.
+func oppositeRollback(target RollbackTarget) *RollbackTarget {
+	return &RollbackTarget{
+		Old:        target.New,
+		OldVersion: target.NewVersion,
+		New:        target.Old,
+		NewVersion: target.OldVersion,
+	}
 }
 
 // KnownCompanions returns the names of the extra files that earlier upgrades listed for replacement with the binary,

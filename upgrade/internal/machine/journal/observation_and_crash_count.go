@@ -137,10 +137,7 @@ func (b Bake) Period() string {
 
 // CountExit records that the last process has ended without announcing it, and reports whether that counts as a crash.
 func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
-	// Every exit is a crash, except one after a stop signal, or a clean one in a watch (an observation outside the bake
-	// time). Even an exit of unknown cause is, because most kernels and supervisors hide the status of a real crash.
-	cleanInWatch := exit == crashlog.ExitClean && b.IsWatch()
-	crashed = exit != crashlog.ExitRequested && !cleanInWatch
+	crashed = b.exitIsCrash(exit)
 
 	if crashed && b.Snapshot.Taking {
 		b.Snapshot.Crashed = true
@@ -166,6 +163,14 @@ func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 
 	b.Crashing = b.Alarming()
 	return true
+}
+
+// exitIsCrash reports whether exit counts as a crash. Every exit does, except one after a stop signal, or a clean one
+// in a watch (an observation outside the bake time). Even an exit of unknown cause counts, because most kernels and
+// supervisors hide the status of a real crash.
+func (b *Bake) exitIsCrash(exit crashlog.Exit) bool {
+	cleanInWatch := exit == crashlog.ExitClean && b.IsWatch()
+	return exit != crashlog.ExitRequested && !cleanInWatch
 }
 
 // ExpectKill records that put-back is about to kill the server to restore its data. That is no crash, but the watchdog

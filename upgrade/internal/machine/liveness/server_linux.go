@@ -38,11 +38,7 @@ func Find(ctx context.Context, path, command string) *Server {
 		return nil
 	}
 
-	// A server holds a lock on its binary. Processes without one are watchdogs and the application's own subcommands.
-	// If no lock is visible at all, any of the processes may be the server.
-	if slices.ContainsFunc(pids, holdsLock) {
-		pids = slices.DeleteFunc(pids, func(pid int) bool { return !holdsLock(pid) })
-	}
+	pids = likelyServers(pids)
 	s.cmdline = cmdlineOf(pids[0])
 	for _, pid := range pids {
 		s.restarters = append(s.restarters, supervisor.RestartersOf(ctx, pid)...)
@@ -56,6 +52,15 @@ func Find(ctx context.Context, path, command string) *Server {
 	}
 	s.log = crashlog.Follow(binfile.Program{Path: path}, pids[0], unit)
 	return s
+}
+
+// likelyServers returns the processes in pids that hold a lock on their binary, as a server does. The others are
+// watchdogs and the application's own subcommands. If no lock is visible at all, any process may be the server.
+func likelyServers(pids []int) []int {
+	if !slices.ContainsFunc(pids, holdsLock) {
+		return pids
+	}
+	return slices.DeleteFunc(pids, func(pid int) bool { return !holdsLock(pid) })
 }
 
 // HasProcess reports whether any process of the server exists.

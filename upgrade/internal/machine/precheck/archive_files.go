@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 )
@@ -67,14 +68,18 @@ func (p Machine) unusedFiles() (names []string) {
 				names = append(names, file.Name)
 			}
 		case slices.Contains(ofNoBuild, file.Name):
-			// Files under bin/ that are meant for other platforms do not concern this machine.
-			samePlatform := file.Platform.OS == p.Platform.OS && file.Platform.Arch == p.Platform.Arch
-			if !inBin(file.Name) || samePlatform {
+			if p.isMeantForThisMachine(file) {
 				names = append(names, file.Name)
 			}
 		}
 	}
 	return names
+}
+
+// isMeantForThisMachine reports whether file concerns this machine. Files under bin/ for other platforms do not.
+func (p Machine) isMeantForThisMachine(file archive.File) bool {
+	samePlatform := file.Platform.OS == p.Platform.OS && file.Platform.Arch == p.Platform.Arch
+	return !inBin(file.Name) || samePlatform
 }
 
 // replacesCompanion reports whether an upgrade replaces the file with that base name next to the binary. It does so

@@ -120,13 +120,7 @@ func (p Machine) binaryMissing() finding {
 
 // movedTo returns the new path of the running binary, or "" if none is found.
 func (p Machine) movedTo() string {
-	// Ask the kernel, which follows a rename. It also reports a path for a deleted file, so verify the answer.
-	moved := ""
-	if link, same := sysinfo.RunningFile(p.Program.Info); same {
-		if info, err := os.Lstat(link); err == nil && os.SameFile(info, p.Program.Info) {
-			moved = link
-		}
-	}
+	moved := p.pathFromKernel()
 
 	// Unless the kernel has given the path, look for another name of the file in its directory.
 	entries, err := os.ReadDir(p.Program.Dir())
@@ -137,6 +131,19 @@ func (p Machine) movedTo() string {
 		if info, err := entry.Info(); err == nil && os.SameFile(info, p.Program.Info) {
 			return filepath.Join(p.Program.Dir(), entry.Name())
 		}
+	}
+	return ""
+}
+
+// pathFromKernel returns the path of the running binary according to the kernel, which follows a rename, or "".
+func (p Machine) pathFromKernel() string {
+	link, same := sysinfo.RunningFile(p.Program.Info)
+	if !same {
+		return ""
+	}
+	// The kernel also reports a path for a deleted file, so verify the answer.
+	if info, err := os.Lstat(link); err == nil && os.SameFile(info, p.Program.Info) {
+		return link
 	}
 	return ""
 }

@@ -125,8 +125,17 @@ func (p Machine) ambientCommand(text string) string {
 		return remove
 	}
 
-	// text consists of clauses such as "cap_net_raw,cap_sys_time=ep". systemd wants the bare names in upper case.
-	var names []string
+	names := systemdCapabilityNames(text)
+
+	if len(names) == 0 || os.Geteuid() == 0 {
+		return remove
+	}
+	return remove + " && " + sysinfo.DropIn(unit, "capabilities", "AmbientCapabilities="+strings.Join(names, " "))
+}
+
+// systemdCapabilityNames returns the capabilities in text as systemd wants them: bare and in upper case. text consists
+// of clauses such as "cap_net_raw,cap_sys_time=ep".
+func systemdCapabilityNames(text string) (names []string) {
 	for clause := range strings.FieldsSeq(text) {
 		list, _, _ := strings.Cut(clause, "=")
 		for name := range strings.SplitSeq(list, ",") {
@@ -135,9 +144,5 @@ func (p Machine) ambientCommand(text string) string {
 			}
 		}
 	}
-
-	if len(names) == 0 || os.Geteuid() == 0 {
-		return remove
-	}
-	return remove + " && " + sysinfo.DropIn(unit, "capabilities", "AmbientCapabilities="+strings.Join(names, " "))
+	return names
 }

@@ -28,7 +28,12 @@ func (p Machine) dataCopy(context.Context) finding {
 		return f
 	}
 
-	// Warn about the links, as part of another warning if there is one.
+	return withLinkWarning(f, need)
+}
+
+// withLinkWarning returns a warning about the symbolic links in need, whose targets a copy omits. If f is a warning
+// already, the result extends it.
+func withLinkWarning(f finding, need datafiles.Needs) finding {
 	seen := "a rollback does not restore " + datafiles.LinkTargets(need.Links)
 	if f.Warns {
 		f.Seen += "; " + seen
@@ -62,15 +67,21 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 		return f
 	}
 
+	return legacyDataFailure(need)
+}
+
+// legacyDataFailure returns the finding for a next binary whose older library version cannot copy the data that need
+// describes, or cannot restore it.
+func legacyDataFailure(need datafiles.Needs) finding {
 	if !need.EarlierCopies {
-		f = fails("The new binary could not copy the data, and would not start.",
+		f := fails("The new binary could not copy the data, and would not start.",
 			"it has an earlier version of the library, which needs to write next to "+need.Path,
 			"Build it with this version of the library, or let the server write to "+filepath.Dir(need.Path)+".", "")
 		f.Hopeless = true
 		return f
 	}
 
-	f = fails("The new binary could not safely restore a copy of the data.",
+	f := fails("The new binary could not safely restore a copy of the data.",
 		"it has an earlier version of the library, and "+need.Path+" is a mount point or a link, or holds upgrade files",
 		"Make a backup first, and build the next release with this version of the library.", "")
 	f.Warns = true

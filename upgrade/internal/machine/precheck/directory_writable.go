@@ -85,13 +85,7 @@ func (p Machine) tryPrefix() string { return "." + p.Program.Base() + ".check-" 
 // tryWrite tests write access to dir by creating, renaming and removing a file. It also removes test files left by
 // interrupted attempts.
 func tryWrite(dir, prefix string) (err error) {
-	leftovers, _ := filepath.Glob(filepath.Join(dir, globQuote(prefix)+"*"))
-	for _, path := range leftovers {
-		// A recent file may belong to a concurrent check.
-		if info, err := os.Lstat(path); err == nil && time.Since(info.ModTime()) > time.Minute {
-			os.Remove(path)
-		}
-	}
+	removeStaleTestFiles(dir, prefix)
 
 	f, err := os.CreateTemp(dir, prefix+"*")
 	if err != nil {
@@ -113,6 +107,17 @@ func tryWrite(dir, prefix string) (err error) {
 	}
 	name += "-renamed"
 	return nil
+}
+
+// removeStaleTestFiles removes the files with prefix that interrupted calls of tryWrite have left in dir. It spares
+// recent files, which may belong to a concurrent check.
+func removeStaleTestFiles(dir, prefix string) {
+	leftovers, _ := filepath.Glob(filepath.Join(dir, globQuote(prefix)+"*"))
+	for _, path := range leftovers {
+		if info, err := os.Lstat(path); err == nil && time.Since(info.ModTime()) > time.Minute {
+			os.Remove(path)
+		}
+	}
 }
 
 // globQuote escapes s so that a glob pattern matches it literally.

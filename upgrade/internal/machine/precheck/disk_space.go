@@ -39,13 +39,9 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 		if err != nil {
 			continue // a missing companion is not replaced
 		}
-		nextSize := old.Size()
-		if p.Release != nil {
-			next, inRelease := p.Release.For(p.Platform)[companion]
-			if !inRelease {
-				continue
-			}
-			nextSize = next.Size
+		nextSize, replaced := p.nextCompanionSize(companion, old.Size())
+		if !replaced {
+			continue
 		}
 		need += old.Size() + nextSize
 		files++
@@ -53,6 +49,19 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 
 	// An already prepared file is either removed or reused.
 	return max(0, need-sysinfo.Allocated(p.Program.NextPath())), files
+}
+
+// nextCompanionSize returns the size of the file that will replace the companion with that name. replaced is false if
+// the release has no such file. While there is no release, oldSize serves as an estimate.
+func (p Machine) nextCompanionSize(name string, oldSize int64) (size int64, replaced bool) {
+	if p.Release == nil {
+		return oldSize, true
+	}
+	next, inRelease := p.Release.For(p.Platform)[name]
+	if !inRelease {
+		return 0, false
+	}
+	return next.Size, true
 }
 
 // nextBinarySize returns the size of the binary to be installed. If that is unknown, it assumes the size of the running

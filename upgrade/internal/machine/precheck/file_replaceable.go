@@ -128,17 +128,24 @@ func (p Machine) irreplaceable(path string, err error) finding {
 	if info, statErr := os.Lstat(dir); statErr == nil && info.Mode()&fs.ModeSticky != 0 {
 		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s",
 			p.describe(dir), p.describe(path), sysinfo.CurrentUser())
-		command := sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), path)
-		if text, capErr := capabilities.Text(path); capErr == nil && text != "" {
-			command += " && " + sysinfo.ShellLine("sudo", "setcap", text, path) // chown drops capabilities
-		}
 		return fails(title, seen, "In a sticky directory only the owner can replace a file: "+
-			"make the server's user the owner of the binary, or move it to a dedicated directory.", command)
+			"make the server's user the owner of the binary, or move it to a dedicated directory.",
+			takeOwnershipCommand(path))
 	}
 
 	return fails(title, err.Error(),
 		"Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
 		p.moveCommand())
+}
+
+// takeOwnershipCommand returns a shell command that makes the server's user the owner of the file at path. The command
+// also sets the file's capabilities again, because chown drops them.
+func takeOwnershipCommand(path string) string {
+	command := sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), path)
+	if text, err := capabilities.Text(path); err == nil && text != "" {
+		command += " && " + sysinfo.ShellLine("sudo", "setcap", text, path)
+	}
+	return command
 }
 
 // previousKept checks that no directory, link or special file occupies a path that the upgrade needs.

@@ -247,6 +247,11 @@ func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
 		return notRun("not checked: %v", context.Cause(ctx))
 	}
 
+	return p.runBounded(ctx, q)
+}
+
+// runBounded runs the check q, and abandons it when its time limit has passed or ctx is done.
+func (p Machine) runBounded(ctx context.Context, q prereq) finding {
 	limit := p.limitOf(q)
 	bounded := ctx
 	if limit > 0 {

@@ -30,15 +30,20 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 	}
 
 	f := policyFailure(policy)
-	switch {
-	case policy.CleanOnly: // the server is still restarted after a crash
-		f.Warns = true
-	case policy.Doubtful: // the problem is not certain
-		f.Warns = true
-	default: // a rollback installs a binary that has run here before: it is unlikely to crash, and may be the fix
-		f.Warns = p.rollsBack()
-	}
+	f.Warns = p.policyOnlyWarns(policy)
 	return f
+}
+
+// policyOnlyWarns reports whether the problem with the supervisor's restart policy is a warning rather than a blocker.
+func (p Machine) policyOnlyWarns(policy *restart.PolicyError) bool {
+	if policy.CleanOnly { // the server is still restarted after a crash
+		return true
+	}
+	if policy.Doubtful { // the problem is not certain
+		return true
+	}
+	// A rollback installs a binary that has run here before: it is unlikely to crash, and may be the fix.
+	return p.rollsBack()
 }
 
 // policyFailure words the finding for a supervisor that may not restart the server.

@@ -47,10 +47,7 @@ func (p Machine) askStartable(ctx context.Context) finding {
 		return passes("its Startable hook succeeded")
 	}
 
-	// A hook that hangs, and was abandoned, counts as a timeout. In a rollback, where a timeout is only a warning, any
-	// error after ctx has ended counts as one too.
-	expiredInRollback := ctx.Err() != nil && p.rollsBack()
-	if expiredInRollback || errors.Is(err, cutoff.ErrAbandoned) {
+	if p.startableTimedOut(ctx, err) {
 		return p.nextStartOverdue(err.Error())
 	}
 
@@ -62,6 +59,13 @@ func (p Machine) askStartable(ctx context.Context) finding {
 	}
 	return fails("The server could not start again.", err.Error(),
 		"Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", "")
+}
+
+// startableTimedOut reports whether err, the error of the Startable hook, counts as a timeout. It does if the hook hung
+// and was abandoned. In a rollback, where a timeout is only a warning, so does any error after ctx has ended.
+func (p Machine) startableTimedOut(ctx context.Context, err error) bool {
+	expiredInRollback := ctx.Err() != nil && p.rollsBack()
+	return expiredInRollback || errors.Is(err, cutoff.ErrAbandoned)
 }
 
 // isInvalidCertificate reports whether err comes from x509.Certificate.Verify, which does not keep a server from starting.

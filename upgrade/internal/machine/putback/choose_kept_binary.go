@@ -83,15 +83,20 @@ func readInventory(ctx context.Context, started *guard.Started, found journal.Fo
 
 	inv.journal = state
 	if found.Recovery() == journal.StartRolledBack {
-		// A rollback has restored the files, so proceed as if the journal already showed that. If the failed binary
-		// (state.New) was itself the target of a rollback (state.Back), it may have been kept for another attempt.
-		failedBinaryKept := state.Back && previousDigest == state.New
-		inv.version = state.OldVersion
-		inv.journal = state.RolledBack(failedBinaryKept)
+		inv.assumeRollbackRecorded(state, previousDigest)
 	}
 
 	inv.addPrevious(previousDigest)
 	return inv, inv.addNamed(ctx)
+}
+
+// assumeRollbackRecorded makes st look as if state, the journal, already showed the rollback that has restored the
+// files. previous is the digest of the previous binary.
+func (st *inventory) assumeRollbackRecorded(state journal.Journal, previous archive.Digest) {
+	// If the failed binary (New) was itself the target of a rollback (Back), it may have been kept for another attempt.
+	failedBinaryKept := state.Back && previous == state.New
+	st.version = state.OldVersion
+	st.journal = state.RolledBack(failedBinaryKept)
 }
 
 // addPrevious lists the previous binary, which has the digest previous, if the journal knows its version. It also takes

@@ -17,15 +17,8 @@ import (
 // starter determines what will start the previous binary once p is dead. It also returns the supervisor's name, or the
 // PID of the watchdog or standby process.
 func (p *process) starter(j journal.Journal) (who Starter, name string, by int) {
-	// The old process of a hand-over stands by until its successor p is confirmed. The environment of p names that
-	// process by PID and boot ID, which must match the parent of p and the journal.
-	parent := p.parent()
-	waitingPID, boot, _ := strings.Cut(p.getenv(guard.WaitsEnv), ":")
-	handOverPending := j.Waits != "" && !j.Confirmed
-	if handOverPending && boot == j.Waits && waitingPID == strconv.Itoa(parent) {
-		if standby := p.standby(parent); standby != 0 {
-			return Parent, "", standby
-		}
+	if standby := p.handOverStandby(j); standby != 0 {
+		return Parent, "", standby
 	}
 
 	// The watchdog of a trial is named in the environment, and that of an observation in the journal.
@@ -40,6 +33,19 @@ func (p *process) starter(j journal.Journal) (who Starter, name string, by int) 
 		return Supervisor, name, 0
 	}
 	return Command, "", 0
+}
+
+// handOverStandby returns the PID of the old process of a hand-over, which stands by until its successor p is
+// confirmed. It returns 0 if there is none.
+func (p *process) handOverStandby(j journal.Journal) int {
+	// The environment of p names that process by PID and boot ID, which must match the parent of p and the journal.
+	parent := p.parent()
+	waitingPID, boot, _ := strings.Cut(p.getenv(guard.WaitsEnv), ":")
+	handOverPending := j.Waits != "" && !j.Confirmed
+	if handOverPending && boot == j.Waits && waitingPID == strconv.Itoa(parent) {
+		return p.standby(parent)
+	}
+	return 0
 }
 
 // linkedWatchdog returns the PID of the watchdog that the environment of p names, unless it watches another process.

@@ -84,18 +84,26 @@ func open(pid int, g *journal.Guard) (*process, error) {
 		p.umask = g.Umask
 	}
 
-	// Copy the ambient capabilities only within our own user namespace, because any user can gain them in a new one.
-	ours, _ := os.Readlink("/proc/self/ns/user")
-	theirs, _ := os.Readlink(proc(pid, "ns", "user"))
-	if theirs == ours {
+	if inOurUserNamespace(pid) { // any user can gain ambient capabilities in a new namespace, so don't copy those
 		p.ambient = p.capabilities("CapAmb")
 	}
-
-	const appendOutput = os.O_WRONLY | os.O_APPEND | unix.O_NOCTTY | unix.O_NONBLOCK
-	for i := range p.output { // stdout and stderr, which are descriptors 1 and 2
-		p.output[i], _ = os.OpenFile(proc(pid, "fd", strconv.Itoa(i+1)), appendOutput, 0)
-	}
+	p.openOutputFiles()
 	return p, nil
+}
+
+// inOurUserNamespace reports whether process pid is in the same user namespace as this process.
+func inOurUserNamespace(pid int) bool {
+	ours, _ := os.Readlink("/proc/self/ns/user")
+	theirs, _ := os.Readlink(proc(pid, "ns", "user"))
+	return theirs == ours
+}
+
+// openOutputFiles opens the stdout and stderr of p for appending, as far as possible, and stores them in p.output.
+func (p *process) openOutputFiles() {
+	const appendOutput = os.O_WRONLY | os.O_APPEND | unix.O_NOCTTY | unix.O_NONBLOCK
+	for i := range p.output { // descriptors 1 and 2
+		p.output[i], _ = os.OpenFile(proc(p.pid, "fd", strconv.Itoa(i+1)), appendOutput, 0)
+	}
 }
 
 // serversOf returns the PIDs of the servers whose executable satisfies matches. A process is a server if it has locked
@@ -255,6 +263,11 @@ func (p *process) listens() bool {
 		descriptors[link] = true
 	}
 
+	return includesListener(p.pid, descriptors)
+}
+
+// includesListener reports whether descriptors, the set of link targets in /proc/PID/fd, has a listening socket.
+func includesListener(pid int, descriptors map[string]bool) bool {
 	// The tables in proc_net(5) list the sockets of all processes. The state column shows a listening socket by
 	// TCP_LISTEN or, for Unix sockets, by the flag __SO_ACCEPTCON.
 	const stateColumn = 3
@@ -269,7 +282,7 @@ func (p *process) listens() bool {
 	}
 
 	for _, table := range tables {
-		text, _ := os.ReadFile(proc(p.pid, "net", table.name))
+		text, _ := os.ReadFile(proc(pid, "net", table.name))
 		for line := range strings.Lines(string(text)) {
 			columns := strings.Fields(line)
 			if len(columns) <= table.inodeColumn || columns[stateColumn] != table.listening {
@@ -333,16 +346,19 @@ func (p *process) startAgain(ctx context.Context, path string, args []string) (p
 
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()
-	until(ctx, startTime, func() bool {
-		serving := servingPID(path, nil, 0)
-		onlyLockVisible := serving < 0
-		return serving == cmd.Process.Pid || onlyLockVisible || len(exited) > 0
-	})
+	until(ctx, startTime, func() bool { return seemsToServe(cmd.Process.Pid, path) || len(exited) > 0 })
 
 	if len(exited) > 0 {
 		return 0, fmt.Errorf("it exited immediately: %v", <-exited)
 	}
 	return cmd.Process.Pid, nil
+}
+
+// seemsToServe reports whether process pid has locked the binary at path. A lock with a hidden holder counts too.
+func seemsToServe(pid int, path string) bool {
+	serving := servingPID(path, nil, 0)
+	onlyLockVisible := serving < 0
+	return serving == pid || onlyLockVisible
 }
 
 // command returns a command that starts the binary at path in a new session, in the same way as p was started.

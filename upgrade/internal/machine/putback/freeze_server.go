@@ -37,8 +37,12 @@ func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 		return err
 	}
 
-	// The server is killed rather than asked to stop, because a requested stop would not be followed by a restart, and
-	// a hung server would ignore the request.
+	return p.killFrozenServers(ctx, err)
+}
+
+// killFrozenServers kills all servers, and returns err joined with any new errors. It does not ask them to stop,
+// because a requested stop would not be followed by a restart, and a hung server would ignore the request.
+func (p *Plan) killFrozenServers(ctx context.Context, err error) error {
 	err = errors.Join(err, p.freeze(ctx)) // adds to p.frozen any servers that a supervisor has started meanwhile
 	for _, server := range p.frozen {
 		err = errors.Join(err, server.kill(ctx))

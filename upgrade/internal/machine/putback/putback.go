@@ -286,13 +286,8 @@ type Outcome struct {
 // Do executes the plan: it restores the previous binary, kills the server, and waits for the restored binary to run. by
 // names the operator.
 func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
-	if p.server != nil && p.server.ended() { // the server has crashed since Look, and can no longer be inspected
-		p.server.close()
-		p.server = nil
-		if p.Starter == Command {
-			// Do not start the server from here: an undetected restart loop may start it too.
-			p.Starter = Operator
-		}
+	if p.server != nil && p.server.ended() {
+		p.forgetCrashedServer()
 	}
 
 	out := Outcome{Starter: p.Starter}
@@ -311,6 +306,16 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 
 	err = p.resume(ctx, &out)
 	return out, err
+}
+
+// forgetCrashedServer drops a server that has crashed since Look, and can no longer be inspected. This command then
+// must not start the server, because an undetected restart loop may start it too.
+func (p *Plan) forgetCrashedServer() {
+	p.server.close()
+	p.server = nil
+	if p.Starter == Command {
+		p.Starter = Operator
+	}
 }
 
 // changeFiles restores the data and the binary as planned, while the server is suspended. It returns the new path of a

@@ -145,10 +145,7 @@ func copyChunks(ctx context.Context, dst io.Writer, src io.Reader, size int64,
 			buf = make([]byte, min(chunkSize, size))
 		}
 		chunk := buf[:min(int64(cap(buf)), left)]
-		if _, err := io.ReadFull(src, chunk); err != nil {
-			if errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF
-			}
+		if err := fillChunk(src, chunk); err != nil {
 			return fmt.Errorf("read, %d bytes short: %w", left, err)
 		}
 		filled <- chunk
@@ -163,7 +160,20 @@ func copyChunks(ctx context.Context, dst io.Writer, src io.Reader, size int64,
 		left -= int64(len(chunk))
 	}
 
-	// src must end here.
+	return requireSourceEnd(src, size)
+}
+
+// fillChunk reads exactly len(chunk) bytes from src. Any EOF is unexpected, even before the first byte.
+func fillChunk(src io.Reader, chunk []byte) error {
+	_, err := io.ReadFull(src, chunk)
+	if errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// requireSourceEnd returns an error unless src, from which size bytes were read, has no more.
+func requireSourceEnd(src io.Reader, size int64) error {
 	var extra [1]byte
 	n, err := io.ReadFull(src, extra[:])
 	if n > 0 {

@@ -65,8 +65,13 @@ func (s *swap) copyOwner(f durable.File, old durable.Info, name string) error {
 		return err
 	}
 
-	// See what the kernel has permitted.
-	now, err = f.Stat()
+	return s.checkCopiedOwner(f, old, name)
+}
+
+// checkCopiedOwner adds a note if f has not got the owner and group of old, the file at the path name. It returns an
+// error instead if the difference changes the effect of a setuid or setgid bit.
+func (s *swap) checkCopiedOwner(f durable.File, old durable.Info, name string) error {
+	now, err := f.Stat()
 	if err != nil {
 		return err
 	}
@@ -115,6 +120,12 @@ func (s *swap) copyXattrs(f, like durable.File, name string) error {
 		delete(have, skip)
 	}
 
+	return s.applyXattrs(f, have, want, name)
+}
+
+// applyXattrs changes the extended attributes of f from have to want, which it modifies. An attribute that the kernel
+// refuses only adds a note about the file at the path name.
+func (s *swap) applyXattrs(f durable.File, have, want map[string][]byte, name string) error {
 	// Remove the attributes that only f has, by setting them to nil. An ACL that f has inherited from its directory
 	// could otherwise grant permissions that the old file did not.
 	for attr := range have {

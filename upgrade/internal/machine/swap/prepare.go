@@ -146,12 +146,8 @@ func (s *swap) hasContent(ctx context.Context, path string, info durable.Info, f
 		return false, nil
 	}
 
-	// The digest of the running binary is cached, so it can rule out a match without reading either file.
-	isRunningBinary := binfile.StampOf(binfile.Info(s.binary)).File(info)
-	if isRunningBinary {
-		if running, err := s.binary.Digest(ctx); err == nil && running != file.Digest {
-			return false, nil
-		}
+	if s.knownToDiffer(ctx, info, file) {
+		return false, nil
 	}
 
 	r, _, err := open(ctx, file.Name)
@@ -165,6 +161,17 @@ func (s *swap) hasContent(ctx context.Context, path string, info durable.Info, f
 	}
 	defer f.Close()
 	return sameBytes(ctx, f, r)
+}
+
+// knownToDiffer reports whether info describes the running binary, and that binary differs from the release's file. The
+// digest of the running binary is cached, so neither file has to be read.
+func (s *swap) knownToDiffer(ctx context.Context, info durable.Info, file archive.File) bool {
+	isRunningBinary := binfile.StampOf(binfile.Info(s.binary)).File(info)
+	if !isRunningBinary {
+		return false
+	}
+	running, err := s.binary.Digest(ctx)
+	return err == nil && running != file.Digest
 }
 
 // prepareAll prepares the targets and records them in l, calling create to make each new file. On error it removes
@@ -197,15 +204,8 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, creat
 	}
 
 	// Preserve the old files before the new ones exist: if keep has to copy a file, it creates the copy at NextPath.
-	for i, t := range targets {
-		if !t.keep {
-			continue
-		}
-		kept, err := s.keep(ctx, t.Program, t.old)
-		if err != nil {
-			return fmt.Errorf("keep the binary that is to be replaced: %w", err)
-		}
-		l.Files[i].Keep = kept
+	if err := s.keepReplacedFiles(ctx, targets, l); err != nil {
+		return err
 	}
 
 	for i, t := range targets {
@@ -222,6 +222,22 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, creat
 	return s.storeList(l)
 }
 
+// keepReplacedFiles preserves the old file of each target that needs it for a rollback, and records that in l. The
+// files of l are in the order of targets.
+func (s *swap) keepReplacedFiles(ctx context.Context, targets []target, l *List) error {
+	for i, t := range targets {
+		if !t.keep {
+			continue
+		}
+		kept, err := s.keep(ctx, t.Program, t.old)
+		if err != nil {
+			return fmt.Errorf("keep the binary that is to be replaced: %w", err)
+		}
+		l.Files[i].Keep = kept
+	}
+	return nil
+}
+
 // prepareOne creates the replacement of t. It records the stamps of the new and the old file in entry, so that Commit
 // can detect a change to either.
 func (s *swap) prepareOne(ctx context.Context, t target, entry *listFile,
@@ -236,7 +252,12 @@ func (s *swap) prepareOne(ctx context.Context, t target, entry *listFile,
 	}
 	entry.Next = binfile.StampOf(next).Settled(time.Now())
 
-	// The installed file may have been replaced externally since t.old was taken from it.
+	return s.stampReplacedFile(t, entry)
+}
+
+// stampReplacedFile records the stamp of the installed file of t in entry. It returns ErrChanged if that file was
+// replaced externally since t.old was taken from it.
+func (s *swap) stampReplacedFile(t target, entry *listFile) error {
 	now, err := s.fs.Lstat(t.Path)
 	if err != nil {
 		return err

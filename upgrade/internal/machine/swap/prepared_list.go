@@ -91,10 +91,8 @@ func parseList(data []byte, server string) *List {
 		return nil
 	}
 
-	// The server's binary is always the last entry. JSON has replaced the bytes of its name that are not UTF-8.
-	last := &list.Files[len(list.Files)-1]
-	serverInJSON := string([]rune(server))
-	if last.Name == serverInJSON {
+	last := &list.Files[len(list.Files)-1] // always the server's binary
+	if last.Name == nameAfterJSON(server) {
 		last.Name = server
 	}
 	if last.Name != server {
@@ -108,6 +106,11 @@ func parseList(data []byte, server string) *List {
 		}
 	}
 	return &list
+}
+
+// nameAfterJSON returns name as it is read back from JSON, which replaces the bytes that are not UTF-8.
+func nameAfterJSON(name string) string {
+	return string([]rune(name))
 }
 
 // names returns every file name in l, so that the caller can check that none escapes the directory.

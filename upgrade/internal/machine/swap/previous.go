@@ -91,18 +91,8 @@ func (s *swap) forget(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	l, err := s.loadList()
-	if err != nil {
+	if err := s.requireNothingPrepared(); err != nil {
 		return err
-	}
-	if l != nil && l.Complete {
-		waiting, err := s.renamePending(l)
-		if err != nil {
-			return err
-		}
-		if waiting {
-			return fmt.Errorf("a binary is prepared; commit or discard it first: %w", fs.ErrExist)
-		}
 	}
 	if err := s.discard(ctx); err != nil {
 		return err
@@ -113,6 +103,23 @@ func (s *swap) forget(ctx context.Context) error {
 		return err
 	}
 	return s.removePrevious(s.companions...)
+}
+
+// requireNothingPrepared returns an error if a completely prepared binary still waits to be installed.
+func (s *swap) requireNothingPrepared() error {
+	l, err := s.loadList()
+	if err != nil || l == nil || !l.Complete {
+		return err
+	}
+
+	waiting, err := s.renamePending(l)
+	if err != nil {
+		return err
+	}
+	if waiting {
+		return fmt.Errorf("a binary is prepared; commit or discard it first: %w", fs.ErrExist)
+	}
+	return nil
 }
 
 // removePrevious durably deletes the previous version of each file that has one.

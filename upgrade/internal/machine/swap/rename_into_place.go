@@ -55,7 +55,12 @@ func (s *swap) advance(ctx context.Context) (pendingCommit, error) {
 		}
 	}
 
-	// The server's binary is listed last, and is left to the caller.
+	return s.installListedCompanions(list, todo)
+}
+
+// installListedCompanions durably installs the companions in todo, the files of list that are not installed yet. The
+// server's binary, which is listed last, is left to the caller.
+func (s *swap) installListedCompanions(list *List, todo []listFile) (pendingCommit, error) {
 	pending := pendingCommit{list: list}
 	companions := todo
 	if last := len(todo) - 1; last >= 0 && todo[last].Name == s.binary.Base() {

@@ -38,6 +38,22 @@ func (s *swap) restore(ctx context.Context, syncDir bool) error {
 // RestoreAll reinstalls the previous versions of the companions (the extra files that were replaced with the binary),
 // and then the previous binary. The rename of the binary is durable only if syncDir is set.
 func (s *swap) RestoreAll(ctx context.Context, syncDir bool) error {
+	if err := s.restoreCompanions(ctx); err != nil {
+		return err
+	}
+
+	if _, err := s.restoreFile(ctx, s.binary, s.binary.PreviousPath()); err != nil {
+		return err
+	}
+	if !syncDir {
+		return nil
+	}
+	return s.fs.SyncDir(s.binary.Dir())
+}
+
+// restoreCompanions reinstalls the previous versions of the companions. It syncs them, because they must be durable
+// before the binary follows.
+func (s *swap) restoreCompanions(ctx context.Context) error {
 	changed := false
 	for _, companion := range s.companions {
 		_, exists, err := s.lstat(companion.Path)
@@ -56,17 +72,7 @@ func (s *swap) RestoreAll(ctx context.Context, syncDir bool) error {
 		changed = changed || restored
 	}
 
-	// The companions must be durable before the binary follows.
-	if changed {
-		if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
-			return err
-		}
-	}
-
-	if _, err := s.restoreFile(ctx, s.binary, s.binary.PreviousPath()); err != nil {
-		return err
-	}
-	if !syncDir {
+	if !changed {
 		return nil
 	}
 	return s.fs.SyncDir(s.binary.Dir())
@@ -91,10 +97,7 @@ func (s *swap) restoreFile(ctx context.Context, p binfile.Program, source string
 	if err := s.remove(p.NextPath()); err != nil {
 		return false, err
 	}
-	err = s.fs.Link(source, p.NextPath())
-	if linkRefused(err) {
-		err = s.copyFile(ctx, p, source, p.NextPath())
-	}
+	err = s.linkOrCopyFile(ctx, p, source, p.NextPath())
 
 	switch {
 	case err == nil:
@@ -107,4 +110,13 @@ func (s *swap) restoreFile(ctx context.Context, p binfile.Program, source string
 		return false, errors.Join(err, s.remove(p.NextPath()))
 	}
 	return true, nil
+}
+
+// linkOrCopyFile hard-links from, a version of the file p, to the path to. It copies if the kernel refuses the link.
+func (s *swap) linkOrCopyFile(ctx context.Context, p binfile.Program, from, to string) error {
+	err := s.fs.Link(from, to)
+	if linkRefused(err) {
+		return s.copyFile(ctx, p, from, to)
+	}
+	return err
 }

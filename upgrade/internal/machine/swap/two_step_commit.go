@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
@@ -49,19 +50,23 @@ func (s *swap) restamp(ctx context.Context, f *listFile, verified binfile.Stamp)
 			return fmt.Errorf("%s: %w", path, ErrChanged)
 		}
 
-		// Settled clears the ctime (Changed) if it is too recent to reveal a further change. Such a stamp is still
-		// safe, but makes Replace reread the file. To avoid that, wait and try once more.
-		now := time.Now()
-		f.Next = binfile.StampOf(info).Settled(now)
-		settled := !f.Next.Changed.IsZero()
-		inFuture := now.Before(info.Changed) // waiting would not help
-		if settled || inFuture || try > 0 {
+		if final := stampPrepared(f, info); final || try > 0 { // wait at most once
 			return nil
 		}
 		if err := wait.For(ctx, binfile.Settle); err != nil {
 			return err
 		}
 	}
+}
+
+// stampPrepared stores the stamp of info in f.Next, and reports whether waiting could not improve it. A stamp lacks the
+// ctime (Changed) if that is too recent to reveal a further change. It is then safe, but makes Replace reread the file.
+func stampPrepared(f *listFile, info durable.Info) (final bool) {
+	now := time.Now()
+	f.Next = binfile.StampOf(info).Settled(now)
+	settled := !f.Next.Changed.IsZero()
+	inFuture := now.Before(info.Changed)
+	return settled || inFuture
 }
 
 // Replace renames the prepared binary into place, unless it or the installed binary has changed since Advance. It does

@@ -37,12 +37,7 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	// Set the rollback's target aside, provided that the installed binary could be examined.
 	isSetAside := originErr == nil && s.SetAside(ctx) == nil
 	if !isSetAside {
-		// Serving again matters more than keeping the target, so just undo the rollback. First remove the binary's
-		// temporary link, which would signal that all files were set aside.
-		if err := s.remove(binfile.KeptPath(s.binary)); err != nil {
-			return err
-		}
-		return s.restore(ctx, syncDir)
+		return s.restoreWithoutTarget(ctx)
 	}
 
 	if err := s.RestoreAll(ctx, syncDir); err != nil {
@@ -51,6 +46,17 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	// Make the files that were set aside the previous ones. If that fails, the next start completes it.
 	_ = s.rotateAside()
 	return nil
+}
+
+// restoreWithoutTarget undoes a rollback whose target could not be set aside. Serving again matters more than keeping
+// that target.
+func (s *swap) restoreWithoutTarget(ctx context.Context) error {
+	// The binary's temporary link would signal that all files were set aside.
+	if err := s.remove(binfile.KeptPath(s.binary)); err != nil {
+		return err
+	}
+	const syncDir = true
+	return s.restore(ctx, syncDir)
 }
 
 // SetAside preserves each installed file under a temporary name (KeptPath) before a failed rollback is undone, so that
@@ -64,6 +70,14 @@ func (s *swap) SetAside(ctx context.Context) error {
 		return err
 	}
 
+	if err := s.setCompanionsAside(ctx); err != nil {
+		return err
+	}
+	return s.setBinaryAside(ctx)
+}
+
+// setCompanionsAside durably preserves, under KeptPath, each companion that undoing the rollback will replace.
+func (s *swap) setCompanionsAside(ctx context.Context) error {
 	for _, companion := range s.companions {
 		now, exists, err := s.lstat(companion.Path)
 		if err != nil {
@@ -80,12 +94,12 @@ func (s *swap) SetAside(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
-		return err
-	}
+	return s.fs.SyncDir(s.binary.Dir())
+}
 
-	// The server's binary comes last. Its temporary name thus proves to a repeated call that all companions were set
-	// aside, even those that have since been replaced.
+// setBinaryAside durably preserves the server's binary under KeptPath. It must follow setCompanionsAside, because that
+// name proves to a repeated SetAside that all companions were set aside, even those that have since been replaced.
+func (s *swap) setBinaryAside(ctx context.Context) error {
 	now, err := s.fs.Lstat(s.binary.Path)
 	if err != nil {
 		return err
@@ -162,23 +176,27 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 		}
 	}
 
-	// If the target (NewBinary) is still set aside under its temporary name, rotate the files to their previous paths.
-	aside, err := s.origin(ctx, binfile.KeptPath(s.binary), p)
-	if err != nil {
+	if err := s.rotateTargetIfAside(ctx, p); err != nil {
 		return false, err
-	}
-	if aside == NewBinary {
-		// The restored files must be durable in place before the rotation overwrites their previous paths.
-		if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
-			return false, err
-		}
-		if err := s.rotateAside(); err != nil {
-			return false, err
-		}
 	}
 
 	previous, err := s.origin(ctx, s.binary.PreviousPath(), p)
 	return previous == NewBinary, err
+}
+
+// rotateTargetIfAside moves the files that were set aside to their previous paths, if the rollback's target (p.New) is
+// still under its temporary name.
+func (s *swap) rotateTargetIfAside(ctx context.Context, p Pair) error {
+	aside, err := s.origin(ctx, binfile.KeptPath(s.binary), p)
+	if err != nil || aside != NewBinary {
+		return err
+	}
+
+	// The restored files must be durable in place before the rotation overwrites their previous paths.
+	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
+		return err
+	}
+	return s.rotateAside()
 }
 
 // sameOrEqual reports whether a and b are links to one file, or have equal content, mode and capabilities.

@@ -110,7 +110,11 @@ func (s *swap) recheck(ctx context.Context, p binfile.Program, want listFile, in
 		return err
 	}
 
-	// The path must still refer to the file that was verified.
+	return s.requireSameFileAt(path, info)
+}
+
+// requireSameFileAt returns ErrChanged unless path still refers to the verified file, which info describes.
+func (s *swap) requireSameFileAt(path string, info durable.Info) error {
 	now, err := s.fs.Lstat(path)
 	if err != nil {
 		return err

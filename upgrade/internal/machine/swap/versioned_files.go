@@ -57,11 +57,7 @@ func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool
 			return err
 		}
 		made = append(made, to)
-		err = s.fs.Link(from, to)
-		if linkRefused(err) {
-			err = s.copyFile(ctx, file, from, to)
-		}
-		if err != nil {
+		if err := s.linkOrCopyFile(ctx, file, from, to); err != nil {
 			return err
 		}
 	}
@@ -99,28 +95,29 @@ func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
 	}
 
 	for _, p := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
-		kept, exists, err := s.lstat(binfile.VersionPath(p, v))
-		if err != nil {
-			return err
-		}
-		if !exists {
-			continue // it did not belong to that version
-		}
-
-		previous, hasPrevious, err := s.lstat(p.PreviousPath())
-		if err != nil {
-			return err
-		}
-		if hasPrevious && kept.Same(previous) { // a rename between links to one file would leave both
-			err = s.fs.Remove(binfile.VersionPath(p, v))
-		} else {
-			err = s.fs.Rename(binfile.VersionPath(p, v), p.PreviousPath())
-		}
-		if err != nil {
+		if err := s.recallFile(p, v); err != nil {
 			return err
 		}
 	}
 	return s.fs.SyncDir(s.binary.Dir())
+}
+
+// recallFile moves the file kept as version v of p to the previous path of p. It does nothing if p did not belong to
+// that version.
+func (s *swap) recallFile(p binfile.Program, v binfile.Version) error {
+	kept, exists, err := s.lstat(binfile.VersionPath(p, v))
+	if err != nil || !exists {
+		return err
+	}
+
+	previous, hasPrevious, err := s.lstat(p.PreviousPath())
+	if err != nil {
+		return err
+	}
+	if hasPrevious && kept.Same(previous) { // a rename between links to one file would leave both
+		return s.fs.Remove(binfile.VersionPath(p, v))
+	}
+	return s.fs.Rename(binfile.VersionPath(p, v), p.PreviousPath())
 }
 
 // DropVersions removes the binaries and companions kept under versioned names, apart from versions for which except

@@ -20,17 +20,7 @@ func LockStarts(p binfile.Program) (unlock func(), err error) {
 		return nil, err
 	}
 
-	err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
-
-	// The last holder removes the file when it unlocks. If it did so between our open and our lock, we have locked a
-	// file without a name, which blocks nobody.
-	held, _ := f.Stat()
-	named, _ := os.Lstat(path)
-	removedByLastHolder := err == nil && !os.SameFile(held, named)
-	if errors.Is(err, unix.EAGAIN) || removedByLastHolder { // EAGAIN means that another process holds the lock
-		err = errors.New("another put-back is running; wait until it has finished")
-	}
-	if err != nil {
+	if err := lockNamedFile(f, path); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
@@ -39,6 +29,21 @@ func LockStarts(p binfile.Program) (unlock func(), err error) {
 		_ = os.Remove(path) // a leftover file is harmless once it is unlocked
 		f.Close()
 	}, nil
+}
+
+// lockNamedFile locks f, which was opened at path. It fails if another process holds the lock, or has just held it.
+func lockNamedFile(f *os.File, path string) error {
+	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+
+	// The last holder removes the file when it unlocks. If it did so between our open and our lock, we have locked a
+	// file without a name, which blocks nobody.
+	held, _ := f.Stat()
+	named, _ := os.Lstat(path)
+	removedByLastHolder := err == nil && !os.SameFile(held, named)
+	if errors.Is(err, unix.EAGAIN) || removedByLastHolder { // EAGAIN means that another process holds the lock
+		return errors.New("another put-back is running; wait until it has finished")
+	}
+	return err
 }
 
 // AwaitStart blocks while a manual rollback (the put-back command) is changing the files of the binary p; see

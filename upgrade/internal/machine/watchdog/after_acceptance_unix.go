@@ -191,14 +191,7 @@ func (w *watchdog) execInstalled(ctx context.Context, started *guard.Started, ob
 
 	env := w.env
 	if observed {
-		nextWatchdog, err := Start(ctx, started, w.Config)
-		if err != nil {
-			w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
-		} else {
-			// The put-back command finds the watchdog by this PID.
-			_ = started.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = nextWatchdog.PID })
-			env = append(env, linkEntry(started, nextWatchdog))
-		}
+		env = w.envWithNextWatchdog(ctx, started)
 	}
 
 	if w.stoppedOnRequest() {
@@ -208,4 +201,18 @@ func (w *watchdog) execInstalled(ctx context.Context, started *guard.Started, ob
 	err := started.ExecAgain(append(env, w.lent.passOnExec()...)) // returns only if it fails
 	started.Watchdog.Over()                                       // the next watchdog has nothing to monitor
 	return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, err))
+}
+
+// envWithNextWatchdog starts a watchdog for the next start of the server, and returns the server's environment with the
+// link to it. If that fails, it logs the error and returns the environment without a link.
+func (w *watchdog) envWithNextWatchdog(ctx context.Context, started *guard.Started) []string {
+	nextWatchdog, err := Start(ctx, started, w.Config)
+	if err != nil {
+		w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
+		return w.env
+	}
+
+	// The put-back command finds the watchdog by this PID.
+	_ = started.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = nextWatchdog.PID })
+	return append(w.env, linkEntry(started, nextWatchdog))
 }

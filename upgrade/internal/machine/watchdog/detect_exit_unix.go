@@ -151,14 +151,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		w.lent = m.lent
 
 	case guard.MsgExec:
-		// The server switches to the new binary, so forget what the old one has announced.
-		w.execed = true
-		w.booted = false
-		w.reportsClosed = false
-		w.beats = false
-
-		// Restart the deadline. It needs no margin for the new binary to roll itself back, which requires Boot.
-		w.allow(w.Confirm)
+		w.handleExecMessage()
 
 	case guard.MsgReportsClosed:
 		w.reportsClosed = true
@@ -177,13 +170,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		w.allow(guard.RollbackTimeout)
 
 	case guard.MsgHeartbeatsOn, guard.MsgHeartbeat:
-		if !w.Bake || w.Witness { // heartbeats matter only to a watchdog that restarts an observed server
-			return false
-		}
-		if m.Message == guard.MsgHeartbeatsOn {
-			w.beats = true
-		}
-		w.left = w.frozenLimit() // the time until the next heartbeat is overdue
+		w.handleHeartbeat(m)
 
 	case guard.MsgDismiss:
 		w.lent.release() // first, because the server may exit as soon as the link closes
@@ -196,6 +183,29 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		}
 	}
 	return false
+}
+
+// handleExecMessage notes that the server switches to the new binary, and forgets what the old one has announced.
+func (w *watchdog) handleExecMessage() {
+	w.execed = true
+	w.booted = false
+	w.reportsClosed = false
+	w.beats = false
+
+	// Restart the deadline. It needs no margin for the new binary to roll itself back, which requires Boot.
+	w.allow(w.Confirm)
+}
+
+// handleHeartbeat handles m, a heartbeat or the announcement of heartbeats. They matter only to a watchdog that
+// restarts an observed server.
+func (w *watchdog) handleHeartbeat(m message) {
+	if !w.Bake || w.Witness {
+		return
+	}
+	if m.Message == guard.MsgHeartbeatsOn {
+		w.beats = true
+	}
+	w.left = w.frozenLimit() // the time until the next heartbeat is overdue
 }
 
 // drainMessages processes the messages that the server sent before it died, and returns false if one dismisses the

@@ -93,11 +93,19 @@ func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 		// Any other exit may be the end of the shutdown that a stop signal began.
 		return true
 
-	// No stop signal explains the exit, which leaves SIGHUP.
-	case killed || hangUpAge < -reactionTime:
-		// SIGHUP explains neither a SIGKILL, nor an exit that came well before it.
+	case killed: // no stop signal explains the exit, and SIGHUP does not lead to a SIGKILL
 		return false
-	case code == 0 || code == 128+int(unix.SIGHUP):
+	}
+	return hangUpExplains(code, hangUpAge)
+}
+
+// hangUpExplains reports whether a SIGHUP explains an exit with the status code. hangUpAge is the time from the signal
+// to the exit, and is negative if the signal came later.
+func hangUpExplains(code int, hangUpAge time.Duration) bool {
+	if hangUpAge < -reactionTime { // the exit came well before the signal
+		return false
+	}
+	if code == 0 || code == 128+int(unix.SIGHUP) {
 		// An orderly exit may be the end of a graceful shutdown that SIGHUP began.
 		return hangUpAge < shutdownTime
 	}

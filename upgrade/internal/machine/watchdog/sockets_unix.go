@@ -148,27 +148,38 @@ func (s *heldSockets) lendOn(pid, _ int, give func(variable string, descriptors 
 		return nil
 	}
 
-	// The environment entry holds a JSON object of package restart, which names the one process that may use the
-	// sockets. Make it name the next watchdog.
+	variable, err := s.variableFor(pid)
+	if err != nil {
+		return err
+	}
+	return give(variable, s.descriptorsByPosition())
+}
+
+// variableFor returns the environment entry that describes the sockets, addressed to the process pid. The entry holds a
+// JSON object of package restart, which names the one process that may use the sockets.
+func (s *heldSockets) variableFor(pid int) (string, error) {
 	name, value, _ := strings.Cut(s.variable, "=")
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(value), &fields); err != nil {
-		return err
+		return "", err
 	}
+
 	fields["pid"] = json.RawMessage(strconv.Itoa(pid))
 	fields["started"] = json.RawMessage(strconv.Quote(procstat.Of(pid).StartTime))
 	readdressed, err := json.Marshal(fields)
 	if err != nil {
-		return err
+		return "", err
 	}
+	return name + "=" + string(readdressed), nil
+}
 
-	// Sockets are identified by their position, so stderr stands in for a closed one (fd -1). The next watchdog closes
-	// that placeholder when reportClosed tells it to.
-	var descriptors []int
+// descriptorsByPosition returns a descriptor for every socket. Sockets are identified by their position, so stderr
+// stands in for a closed one (fd -1). The next watchdog closes that placeholder when reportClosed tells it to.
+func (s *heldSockets) descriptorsByPosition() (descriptors []int) {
 	for _, lent := range s.sockets {
 		descriptors = append(descriptors, max(lent.fd, unix.Stderr))
 	}
-	return give(name+"="+string(readdressed), descriptors)
+	return descriptors
 }
 
 // reportClosed tells the watchdog next which of the sockets from lendOn are closed.
@@ -196,12 +207,7 @@ func (w *watchdog) releaseClosed() {
 		return
 	}
 
-	var heldInodes []uint64
-	for _, lent := range copies.sockets {
-		if lent.fd >= 0 {
-			heldInodes = append(heldInodes, lent.inode)
-		}
-	}
+	heldInodes := copies.openInodes()
 	if len(heldInodes) == 0 {
 		return
 	}
@@ -223,4 +229,14 @@ func (w *watchdog) releaseClosed() {
 	if w.booted && copies.unseen > maxUnseen {
 		copies.release()
 	}
+}
+
+// openInodes returns the inodes of the sockets whose copies are still open.
+func (s *heldSockets) openInodes() (inodes []uint64) {
+	for _, lent := range s.sockets {
+		if lent.fd >= 0 {
+			inodes = append(inodes, lent.inode)
+		}
+	}
+	return inodes
 }

@@ -83,13 +83,17 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 
 	link := guard.NewLink(ourEnd, pid)
 	if err := sendSetup(ctx, link, encodedSetup); err != nil {
-		// The watchdog has not become ready, so kill it, and wait for its exit.
-		_ = unix.Kill(pid, unix.SIGKILL)
-		link.File.Close()
-		<-link.Ended
+		killUnreadyWatchdog(pid, link)
 		return nil, err
 	}
 	return link, nil
+}
+
+// killUnreadyWatchdog kills the watchdog pid, which has not become ready, closes its link and waits for its exit.
+func killUnreadyWatchdog(pid int, link *guard.Link) {
+	_ = unix.Kill(pid, unix.SIGKILL)
+	link.File.Close()
+	<-link.Ended
 }
 
 // socketPair returns two connected sockets that are closed on exec.
@@ -224,9 +228,7 @@ func watch(back guard.RestoreFunc, spec string) int {
 		w.noteExit = crashlog.AwaitExit(binfile.Program{Path: w.binary})
 	}
 
-	// Name this process after the server's binary; it would otherwise be listed as "exe". Unlike /proc/self/comm, the
-	// task's file stays writable if core dumps are forbidden.
-	_ = os.WriteFile("/proc/self/task/"+strconv.Itoa(os.Getpid())+"/comm", []byte(filepath.Base(w.binary)), 0)
+	w.nameProcessAfterServer()
 	w.reportHiddenServer()
 	w.reportEarlyJobs()
 
@@ -237,6 +239,12 @@ func watch(back guard.RestoreFunc, spec string) int {
 	messages := make(chan message, 16)
 	go readMessages(reader, source, pid, messages)
 	return w.run(messages)
+}
+
+// nameProcessAfterServer names this process after the server's binary. It would otherwise be listed as "exe".
+func (w *watchdog) nameProcessAfterServer() {
+	// Unlike /proc/self/comm, the task's file stays writable if core dumps are forbidden.
+	_ = os.WriteFile("/proc/self/task/"+strconv.Itoa(os.Getpid())+"/comm", []byte(filepath.Base(w.binary)), 0)
 }
 
 // parseSpec splits the value of WatchEnv into the descriptor of the link and the server's PID.

@@ -131,16 +131,8 @@ func (n *Notifier) deliver(ctx context.Context, m message) error {
 		return n.logDelivery(ctx, m.Notice.Type, m.Notice.Run, err)
 	}
 
-	// A result is delivered, and then acknowledged in its run. If only the second step has failed, a retry must not
-	// call the hook again.
-	if !slices.Contains(n.delivered, m.ID) {
-		err := n.endedCalls.Call(ctx, cutoff.Ended, func(ctx context.Context) error {
-			return n.c.Ended(ctx, *m.End)
-		})
-		if err := n.logDelivery(ctx, "upgrade."+m.End.Result, m.ID, err); err != nil {
-			return err
-		}
-		n.delivered = lastN(append(n.delivered, m.ID), maxPending)
+	if err := n.callEndedOnce(ctx, m); err != nil {
+		return err
 	}
 
 	err := n.acknowledge(ctx, m.ID)
@@ -148,6 +140,23 @@ func (n *Notifier) deliver(ctx context.Context, m message) error {
 		n.c.Log.Warn("cannot record that the end of a run was notified, retrying", "run", m.ID, "error", err)
 	}
 	return err
+}
+
+// callEndedOnce passes the result in m to the Ended hook, unless the hook has already received it. That happens in a
+// retry after only the acknowledgement in the run has failed.
+func (n *Notifier) callEndedOnce(ctx context.Context, m message) error {
+	if slices.Contains(n.delivered, m.ID) {
+		return nil
+	}
+
+	err := n.endedCalls.Call(ctx, cutoff.Ended, func(ctx context.Context) error {
+		return n.c.Ended(ctx, *m.End)
+	})
+	if err := n.logDelivery(ctx, "upgrade."+m.End.Result, m.ID, err); err != nil {
+		return err
+	}
+	n.delivered = lastN(append(n.delivered, m.ID), maxPending)
+	return nil
 }
 
 // logDelivery logs err, the result of a hook, and returns it only if the notification should be retried.

@@ -42,15 +42,21 @@ func messagesOf(run *tracking.Run, now time.Time) (all []message, due time.Durat
 		return append(all, pausedMessage(run, title)), 0
 	}
 
-	// A wait is reported only if it needs manual intervention, and has lasted for a while.
+	stuck, due := stuckMessages(run, title, now)
+	return append(all, stuck...), due
+}
+
+// stuckMessages returns a notification if run has waited for manual intervention for stuckAfter. If the wait is still
+// shorter than that, due is the remaining time. title describes the run.
+func stuckMessages(run *tracking.Run, title string, now time.Time) (stuck []message, due time.Duration) {
 	waiting := run.WaitsFor()
 	if waiting == nil || situation.ReasonOf(waiting.Reason).Wait != situation.Manual {
-		return all, 0
+		return nil, 0
 	}
 	if waited := now.Sub(waiting.Since); waited < stuckAfter {
-		return all, stuckAfter - waited
+		return nil, stuckAfter - waited
 	}
-	return append(all, stuckMessage(run, title, waiting)), 0
+	return []message{stuckMessage(run, title, waiting)}, 0
 }
 
 // haltMessage returns the notification that the fleet of run is halted.

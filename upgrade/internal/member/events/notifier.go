@@ -72,11 +72,7 @@ func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Durati
 	previous := n.seen.Swap(&current)
 	changed := previous == nil || *previous != current
 
-	// Wake the goroutine that delivers if anything has changed. While a run can be started, the coordinator also wakes
-	// it every time: any member may refuse a start, which adds a message to the outbox but leaves the run unchanged.
-	startable := current.status == tracking.Staged || current.status == tracking.Failed
-	mustLookForRefusals := current.leads && startable
-	if changed || mustLookForRefusals {
+	if changed || current.mustLookForRefusals() {
 		n.wake()
 	}
 
@@ -94,6 +90,13 @@ func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Durati
 		due = decide.Soonest(due, current.poll)
 	}
 	return due
+}
+
+// mustLookForRefusals reports whether the outbox may have new messages for this member to deliver, although the run is
+// unchanged. While a run can be started, any member may refuse a start, which adds such a message.
+func (o observation) mustLookForRefusals() bool {
+	startable := o.status == tracking.Staged || o.status == tracking.Failed
+	return o.leads && startable
 }
 
 // Keep adds the notifications for r to the outbox, so that they outlive r. Call it before r is replaced or removed.

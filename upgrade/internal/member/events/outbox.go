@@ -176,15 +176,22 @@ func (s *storedOutbox) apply(added []message, removed []string) (changed bool, d
 	before := len(s.Pending)
 	s.Pending = slices.DeleteFunc(s.Pending, func(m message) bool { return slices.Contains(removed, m.ID) })
 
+	dropped = s.dropExcess()
+	return changed || len(s.Pending) != before, dropped
+}
+
+// dropExcess shortens s.Pending to maxPending, and returns the dropped IDs. It drops the oldest notices first.
+func (s *storedOutbox) dropExcess() (dropped []string) {
+	isNotice := func(m message) bool { return m.End == nil }
 	for len(s.Pending) > maxPending {
-		i := slices.IndexFunc(s.Pending, func(m message) bool { return m.End == nil })
+		i := slices.IndexFunc(s.Pending, isNotice)
 		if i < 0 {
-			i = 0 // only results are left
+			i = 0 // only results of runs are left
 		}
 		dropped = append(dropped, s.Pending[i].ID)
 		s.Pending = slices.Delete(s.Pending, i, i+1)
 	}
-	return changed || len(s.Pending) != before, dropped
+	return dropped
 }
 
 func lastN[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }

@@ -83,12 +83,17 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b trackin
 		return err
 	}
 
-	// If only one voter rolls back, it must be able to transfer leadership to an excluded member. Its library version
-	// can do that if it supports the rollback check.
 	voter, found := v.MemberOf(v.OnlyVoter(b.Forgotten))
-	if !found || len(cannot) == 0 { // there is no such single voter, or all members can roll back
+	if !found || len(cannot) == 0 { // no single voter is left, or all members can roll back
 		return nil
 	}
+	return o.requireLeadershipTransfer(ctx, v, voter, b)
+}
+
+// requireLeadershipTransfer returns a refusal if voter, the only voter in the rollback b, could not transfer leadership
+// to an excluded member before its restart. Its library version can do that if it supports the rollback check.
+func (o *Others) requireLeadershipTransfer(ctx context.Context, v *decide.View, voter cluster.Member,
+	b tracking.Back) error {
 	id := string(voter.ID)
 	running := v.Reports[id].Version
 	if running == b.To {

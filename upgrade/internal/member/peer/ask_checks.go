@@ -97,18 +97,7 @@ func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip 
 
 	byMember := make([][]api.Check, len(members))
 	o.each(members, func(i int, m cluster.Member) {
-		// Describe the member as a Machine, so that its report yields the same results as the local checks would.
-		machine := precheck.Machine{Member: string(m.ID), Skip: skip}
-		report, err := o.awaitReadiness(ctx, m)
-		if err == nil { // a member that has not answered gets no Ready function
-			machine.Ready = func(context.Context) error { return NotReady(report) }
-		}
-		byMember[i] = append(byMember[i], machine.RunOne(ctx, precheck.ServerReady))
-
-		if report.Journal != "" { // the text of the member's error in reading its journal
-			machine.Journal = errors.New(report.Journal)
-			byMember[i] = append(byMember[i], machine.RunOne(ctx, precheck.Journal))
-		}
+		byMember[i] = o.readinessChecksOf(ctx, m, skip)
 	})
 
 	checks := []api.Check{}
@@ -116,6 +105,23 @@ func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip 
 		if check.ID != "" {
 			checks = append(checks, check)
 		}
+	}
+	return checks
+}
+
+// readinessChecksOf checks that m is ready and can read its journal. It describes m as a precheck.Machine, so that the
+// report of m yields the same results as its local checks would.
+func (o *Others) readinessChecksOf(ctx context.Context, m cluster.Member, skip []string) []api.Check {
+	machine := precheck.Machine{Member: string(m.ID), Skip: skip}
+	report, err := o.awaitReadiness(ctx, m)
+	if err == nil { // a member that has not answered gets no Ready function
+		machine.Ready = func(context.Context) error { return NotReady(report) }
+	}
+	checks := []api.Check{machine.RunOne(ctx, precheck.ServerReady)}
+
+	if report.Journal != "" { // the text of the member's error in reading its journal
+		machine.Journal = errors.New(report.Journal)
+		checks = append(checks, machine.RunOne(ctx, precheck.Journal))
 	}
 	return checks
 }

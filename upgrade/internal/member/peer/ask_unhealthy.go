@@ -38,12 +38,8 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 			continue
 		}
 
-		inView := v.Reports[answer.Member] // the report in v, which the fresh answer updates
 		if answer.OnTrial {
-			// A member that is cut off from the cluster cannot write to the record that it is on trial.
-			inView.Boot = answer.Boot
-			inView.OnTrial = answer.Boot
-			v.Reports[answer.Member] = inView
+			noteTrialInView(v, answer)
 		}
 		if !counts(answer) {
 			unseen = append(unseen, answer.Member)
@@ -51,13 +47,28 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 		}
 
 		v.Members[i].Healthy = true
-		inView.Version = answer.Version
-		inView.Program = answer.Program
-		inView.Previous = answer.Previous
-		inView.Revoked = answer.Revoked
-		v.Reports[answer.Member] = inView
+		noteBinariesInView(v, answer)
 	}
 	return unseen
+}
+
+// noteTrialInView marks the member that gave answer as on trial in v. A member that is cut off from the cluster cannot
+// write that to the record.
+func noteTrialInView(v *decide.View, answer api.PeerReport) {
+	report := v.Reports[answer.Member]
+	report.Boot = answer.Boot
+	report.OnTrial = answer.Boot
+	v.Reports[answer.Member] = report
+}
+
+// noteBinariesInView updates a member's report in v with the binaries that its answer names.
+func noteBinariesInView(v *decide.View, answer api.PeerReport) {
+	report := v.Reports[answer.Member]
+	report.Version = answer.Version
+	report.Program = answer.Program
+	report.Previous = answer.Previous
+	report.Revoked = answer.Revoked
+	v.Reports[answer.Member] = report
 }
 
 // askUnhealthy fetches the reports of the unhealthy members of v concurrently. The result is in the order of v.Members,

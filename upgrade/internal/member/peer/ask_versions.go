@@ -24,12 +24,7 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 
-	// Reports in the record are up to date only during a run.
-	duringRun := decide.UnderWay(&v.Run) && v.Run.Status != tracking.Staged
-	ask := slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
-		versionKnown := duringRun && v.Reports[string(m.ID)].Version != ""
-		return !m.Healthy || versionKnown
-	})
+	ask := membersWithUnknownVersion(v)
 
 	answers := map[string]api.PeerReport{}
 	for _, got := range o.reports(ctx, ask) {
@@ -48,6 +43,16 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 		answers[id] = got.report
 	}
 	return answers
+}
+
+// membersWithUnknownVersion returns the healthy members of v whose version the record does not show reliably. Reports
+// in the record are up to date only during a run.
+func membersWithUnknownVersion(v *decide.View) []cluster.Member {
+	duringRun := decide.UnderWay(&v.Run) && v.Run.Status != tracking.Staged
+	return slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
+		versionKnown := duringRun && v.Reports[string(m.ID)].Version != ""
+		return !m.Healthy || versionKnown
+	})
 }
 
 // updatedReport returns report, which is from the record, with the facts that its member has just given in answer.
@@ -77,12 +82,8 @@ func updatedReport(report tracking.Report, answer *api.PeerReport) tracking.Repo
 func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
 	own *health.Monitor) (ids []string) {
 	pausedBetweenTurns := decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0
-	if v.Run.Status == tracking.Staged || pausedBetweenTurns {
-		// The run is idle, but answers may omit the members that have a report in the record. Ask again with the run
-		// hidden, so that Versions queries every healthy member.
-		v.Run.Status = tracking.None
-		v.Reports = maps.Clone(v.Reports)
-		answers = o.Versions(ctx, &v)
+	if v.Run.Status == tracking.Staged || pausedBetweenTurns { // the run is idle
+		answers = o.askEveryHealthyMember(ctx, v)
 	} else if decide.UnderWay(&v.Run) {
 		return nil // a run that makes progress tracks readiness itself
 	}
@@ -96,4 +97,12 @@ func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]
 		}
 	}
 	return ids
+}
+
+// askEveryHealthyMember returns the answers of all healthy members, by ID. It hides the run from Versions, which may
+// otherwise omit the members that have a report in the record.
+func (o *Others) askEveryHealthyMember(ctx context.Context, v decide.View) map[string]api.PeerReport {
+	v.Run.Status = tracking.None
+	v.Reports = maps.Clone(v.Reports)
+	return o.Versions(ctx, &v)
 }

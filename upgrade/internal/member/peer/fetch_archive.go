@@ -92,20 +92,25 @@ func (p *archiveReader) Read(b []byte) (int, error) {
 			p.source(p.from).fails = 0
 		}
 
-		// If the member has stopped early, drop the connection. The next round opens another.
 		if err != nil && p.off < p.run.Archive.Size {
-			if errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF
-			}
-			p.Log.Info("download of the archive failed, resuming",
-				"run", p.run.ID, "from", p.from, "offset", p.off, "error", err)
-			p.backOff(p.from, err)
-			p.closeBody()
+			p.dropBrokenConnection(err)
 		}
 		if n > 0 {
 			return n, nil
 		}
 	}
+}
+
+// dropBrokenConnection closes the connection to a member that has stopped sending early with err, and backs off from
+// that member. Read then opens another connection.
+func (p *archiveReader) dropBrokenConnection(err error) {
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	p.Log.Info("download of the archive failed, resuming",
+		"run", p.run.ID, "from", p.from, "offset", p.off, "error", err)
+	p.backOff(p.from, err)
+	p.closeBody()
 }
 
 func (p *archiveReader) closeBody() {
@@ -206,18 +211,7 @@ func (p *archiveReader) jitter(d time.Duration) time.Duration {
 // Fetch downloads the archive of run into the store, and retries until it succeeds. It calls note with the cause of
 // each delay. It returns an error only when ctx is done.
 func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason, text string)) error {
-	// The seed is deterministic, so that simulations can be repeated.
-	seed := rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano()))
-	reader := &archiveReader{
-		Fetcher:      f,
-		ctx:          ctx,
-		run:          *run,
-		note:         note,
-		contributors: map[string]bool{},
-		sources:      map[string]*source{},
-		lastProgress: time.Now(),
-		rand:         rand.New(seed),
-	}
+	reader := f.newArchiveReader(ctx, run, note)
 	defer reader.closeBody()
 
 	timesDiskFull := 0
@@ -251,6 +245,23 @@ func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason,
 		}
 		reader.rewind()
 		wait.For(ctx, delay)
+	}
+}
+
+// newArchiveReader returns a reader for the archive of run, which calls note with the cause of each delay. Its random
+// seed is deterministic, so that simulations can be repeated.
+func (f Fetcher) newArchiveReader(ctx context.Context, run *tracking.Run,
+	note func(reason, text string)) *archiveReader {
+	seed := rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano()))
+	return &archiveReader{
+		Fetcher:      f,
+		ctx:          ctx,
+		run:          *run,
+		note:         note,
+		contributors: map[string]bool{},
+		sources:      map[string]*source{},
+		lastProgress: time.Now(),
+		rand:         rand.New(seed),
 	}
 }
 

@@ -61,6 +61,12 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 		wait.For(ctx, time.Duration(turns)*readShare)
 	}
 
+	c.awaitRelevantChange(ctx, timeout)
+}
+
+// awaitRelevantChange watches the record until a change concerns this member, Wake is called, or timeout has passed.
+// A timeout of 0 means none.
+func (c *Reader) awaitRelevantChange(ctx context.Context, timeout time.Duration) {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if timeout > 0 {

@@ -37,8 +37,13 @@ func (r *Record) yieldsToRival(boot string, rev tracking.Revision) bool {
 		return false
 	}
 
-	// Count the rival's write, once per revision.
 	r.forgetRivals()
+	return r.countRivalWrite(boot, rev)
+}
+
+// countRivalWrite counts the write with the revision rev by the rival process boot, once per revision. It reports
+// whether this process was already pausing its own writes. The caller must hold r.mu.
+func (r *Record) countRivalWrite(boot string, rev tracking.Revision) bool {
 	writer := r.rivals[boot]
 	now := time.Now()
 	if rev != writer.rev {

@@ -35,11 +35,8 @@ func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
 func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
 	e, ended := run.Ending()
 
-	// r.inHistory identifies the last result that was handled, so that a repeated call need not read the history.
-	key := fmt.Sprint(run.ID, " ", e.Result, " ", cutLines(e))
-	r.mu.Lock()
-	done := r.inHistory == key
-	r.mu.Unlock()
+	key := fmt.Sprint(run.ID, " ", e.Result, " ", cutLines(e)) // identifies this result
+	done := r.isHandledResult(key)
 	if !ended || done {
 		return
 	}
@@ -49,12 +46,25 @@ func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
 		r.c.Log.Warn("cannot add a run to the history", "run", run.ID, "error", err)
 	}
 
-	// Mark the result as handled. That includes a history in a newer format or a damaged one, which is left alone.
+	// A history in a newer format or a damaged one is left alone, so a retry would not help.
 	if err == nil || errors.Is(err, tracking.ErrFormat) || errors.Is(err, tracking.ErrDamaged) {
-		r.mu.Lock()
-		r.inHistory = key
-		r.mu.Unlock()
+		r.markResultHandled(key)
 	}
+}
+
+// isHandledResult reports whether key identifies the last result that AddToHistory has handled. A repeated call then
+// need not read the history.
+func (r *Record) isHandledResult(key string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.inHistory == key
+}
+
+// markResultHandled remembers that AddToHistory has handled the result that key identifies.
+func (r *Record) markResultHandled(key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.inHistory = key
 }
 
 // merge returns h with the result e added. If h already has an entry for that run, perhaps from an older library

@@ -124,13 +124,8 @@ func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error)
 // readRun returns a view with only the run, which it reloads if the cached one is stale. In a fleet, it also detects
 // whether the database has lost writes.
 func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
-	if c.allStale { // apply a pending invalidation of the whole cache
-		clear(c.stale)
-		clear(c.reports)
-		c.members = nil
-		c.stale[tracking.KeyRun] = true
-		c.stale[tracking.KeyPlan] = true
-		c.allStale = false
+	if c.allStale {
+		c.applyInvalidation()
 	}
 
 	v := decide.View{Self: c.record.c.Self, Boot: c.record.c.Boot, Fleet: c.record.c.Fleet != nil}
@@ -145,6 +140,16 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 	v.Codec = &c.codec
 	v.Rewound = c.rewound
 	return v, nil
+}
+
+// applyInvalidation carries out a pending invalidation of the whole cache, so that everything is read again.
+func (c *Reader) applyInvalidation() {
+	clear(c.stale)
+	clear(c.reports)
+	c.members = nil
+	c.stale[tracking.KeyRun] = true
+	c.stale[tracking.KeyPlan] = true
+	c.allStale = false
 }
 
 // reloadRun loads the run from the store into the cache.
@@ -190,12 +195,7 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 	v.Reports = c.reports // v shares the cache, which the calls below fill
 
 	if !c.leads && !allReports {
-		// A follower does not keep the plan and the other reports up to date, so drop them from the cache.
-		c.plan = tracking.Plan{}
-		c.members = nil
-		if len(c.reports) > 1 {
-			clear(c.reports)
-		}
+		c.dropLeaderCache()
 		return c.readReport(ctx, v.Self)
 	}
 
@@ -216,12 +216,25 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		return c.adoptMembers(ctx, v)
 	}
 
-	// v.AsPlanned is set if the plan lists exactly these members. matchingPlan caches a successful comparison.
+	v.AsPlanned = c.planListsMembers(v)
+	return nil
+}
+
+// dropLeaderCache drops the plan and the other members' reports, which a follower does not keep up to date.
+func (c *Reader) dropLeaderCache() {
+	c.plan = tracking.Plan{}
+	c.members = nil
+	if len(c.reports) > 1 {
+		clear(c.reports)
+	}
+}
+
+// planListsMembers reports whether the plan of v lists exactly the members of v. It caches a successful comparison.
+func (c *Reader) planListsMembers(v *decide.View) bool {
 	if c.matchingPlan != v.Plan.ID && v.PlannedMembers() {
 		c.matchingPlan = v.Plan.ID
 	}
-	v.AsPlanned = v.Plan.ID != "" && c.matchingPlan == v.Plan.ID
-	return nil
+	return v.Plan.ID != "" && c.matchingPlan == v.Plan.ID
 }
 
 // evictStaleReports removes the reports that have changed from the cache, and returns the IDs of their members.

@@ -86,16 +86,7 @@ func (r *Record) Apply(ctx context.Context, v *decide.View, s decide.Step) error
 func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) error {
 	old := v.Run
 
-	// This is the last chance to keep anything of a run that is replaced or removed.
-	replaced := next.ID != old.ID
-	removed := next.Status == tracking.None && old.Status != tracking.None
-	discarded := replaced || removed
-	if replaced {
-		r.AddToHistory(ctx, &old)
-	}
-	if discarded && r.c.BeforeReplace != nil {
-		r.c.BeforeReplace(ctx, old)
-	}
+	r.preserveOutgoingRun(ctx, &old, &next)
 
 	v.CarryAlarm(&next)
 	next.Rev = old.Rev + 1
@@ -133,6 +124,19 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 		r.c.Fleet.Swapped(old, next)
 	}
 	return nil
+}
+
+// preserveOutgoingRun keeps what must outlast the run old, if next replaces or removes that run. There is no later
+// chance to do so.
+func (r *Record) preserveOutgoingRun(ctx context.Context, old, next *tracking.Run) {
+	replaced := next.ID != old.ID
+	removed := next.Status == tracking.None && old.Status != tracking.None
+	if replaced {
+		r.AddToHistory(ctx, old)
+	}
+	if (replaced || removed) && r.c.BeforeReplace != nil {
+		r.c.BeforeReplace(ctx, *old)
+	}
 }
 
 // Written returns the last run that this process wrote, and its revision. Both are zero before the first write.

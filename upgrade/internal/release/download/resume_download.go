@@ -87,8 +87,7 @@ func (t transfer) saveTo(ctx context.Context, path string) error {
 			return nil
 		}
 
-		verified := archive.Verify(io.NewSectionReader(f, 0, t.size+1), t.digest)
-		_, verifyErr := io.Copy(io.Discard, sched.Yielding(verified))
+		verifyErr := t.verifyDigestOf(f)
 		if verifyErr == nil {
 			return nil
 		}
@@ -104,6 +103,14 @@ func (t transfer) saveTo(ctx context.Context, path string) error {
 		}
 		// A power failure may have corrupted the earlier part, so download the whole file once more.
 	}
+}
+
+// verifyDigestOf reads f and compares it with the digest of t. The error wraps archive.ErrDigest on a mismatch.
+func (t transfer) verifyDigestOf(f *os.File) error {
+	// Read one byte too many, so that a file that is too long does not match.
+	verified := archive.Verify(io.NewSectionReader(f, 0, t.size+1), t.digest)
+	_, err := io.Copy(io.Discard, sched.Yielding(verified))
+	return err
 }
 
 // fetchWithRetries appends the rest of the file to f, whose current size is have. It retries temporary errors with

@@ -63,7 +63,11 @@ func Open(location, product string, o Options) (*Source, error) {
 		return &Source{url: u, web: newWebClient(u, o)}, nil
 	}
 
-	// Anything else is a local path, unless it looks like a mistaken URL.
+	return openLocalFeed(location, product)
+}
+
+// openLocalFeed returns the source for the local path location. It rejects a path that looks like a mistaken URL.
+func openLocalFeed(location, product string) (*Source, error) {
 	scheme, _, hasScheme := strings.Cut(location, "://")
 	if hasScheme && scheme != "file" {
 		return nil, fmt.Errorf("%.20q is not a supported feed scheme: give an https or http URL, or a directory", scheme)
@@ -145,15 +149,17 @@ func (s *Source) Archive(ctx context.Context, a feed.Archive, path string, progr
 	besideFeed := s.url.JoinPath("..", a.Path)
 	err := t.fromURL(s.web, besideFeed).saveTo(ctx, path)
 
-	// If the archive is not available there, try the fallback location.
-	var refusal *api.Refusal
-	unavailable := errors.As(err, &refusal) &&
-		(refusal.Reason == reasons.WebPage || refusal.Reason == reasons.DownloadFailed)
-	if unavailable && a.URL != "" && ctx.Err() == nil {
+	if isArchiveUnavailable(err) && a.URL != "" && ctx.Err() == nil { // a.URL is the fallback location
 		u, _ := url.Parse(a.URL) // validated when the feed was parsed
 		return t.fromURL(s.web, u).saveTo(ctx, path)
 	}
 	return err
+}
+
+// isArchiveUnavailable reports whether err means that a location does not supply the archive, so that another may.
+func isArchiveUnavailable(err error) bool {
+	var refusal *api.Refusal
+	return errors.As(err, &refusal) && (refusal.Reason == reasons.WebPage || refusal.Reason == reasons.DownloadFailed)
 }
 
 // File downloads at most limit bytes from address into the empty file at path. If admit is not nil, it is called with
