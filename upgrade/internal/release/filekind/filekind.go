@@ -51,12 +51,15 @@ func Of(names, servers []string) Layout {
 	slices.Sort(layout.Platforms)
 	layout.Platforms = slices.Compact(layout.Platforms)
 
-	// The variants are known only now. The other files in their directories are companions, so take them off Unused.
-	layout.Unused = slices.DeleteFunc(layout.Unused, func(name string) bool {
-		dir, inBin := strings.CutPrefix(path.Dir(name), "bin/")
-		return inBin && slices.Contains(layout.Platforms, dir)
-	})
+	layout.Unused = slices.DeleteFunc(layout.Unused, layout.isCompanion)
 	return layout
+}
+
+// isCompanion reports whether the file name is in the directory of a platform or variant, and so is installed with the
+// server binary. l.Platforms must be complete.
+func (l Layout) isCompanion(name string) bool {
+	dir, inBin := strings.CutPrefix(path.Dir(name), "bin/")
+	return inBin && slices.Contains(l.Platforms, dir)
 }
 
 // mayBeServer reports whether the file name may be the server binary. plainDir is the directory of the plain build of

@@ -94,14 +94,19 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 		return r, true, nil
 	}
 
-	// The release was already published. Only its notes and URLs are updated from r, the entry built from the draft.
-	otherChannel := d.Channel != "" && !slices.Contains(published.Channels, d.Channel)
-	otherRollout := r.RolloutHours != 0 && r.RolloutHours != published.RolloutHours
+	f.warnOfIgnoredPromotion(published, d.Channel, r.RolloutHours)
+	changed = updateNotesAndURLs(published, r)
+	return *published, changed, nil
+}
+
+// warnOfIgnoredPromotion warns if a draft asks for another channel or rollout than its release already has in the feed,
+// because Add changes neither. channel and rolloutHours are zero if the draft does not set them.
+func (f *Folder) warnOfIgnoredPromotion(published *feed.Release, channel string, rolloutHours float64) {
+	otherChannel := channel != "" && !slices.Contains(published.Channels, channel)
+	otherRollout := rolloutHours != 0 && rolloutHours != published.RolloutHours
 	if otherChannel || otherRollout {
 		f.warn("channel and rollout of a published release stay as they are: feed promote changes them")
 	}
-	changed = updateNotesAndURLs(published, r)
-	return *published, changed, nil
 }
 
 // channel returns the channel in which d is published.

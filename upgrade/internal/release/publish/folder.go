@@ -181,19 +181,7 @@ func (f *Folder) Release(version string) (*feed.Release, error) {
 func (f *Folder) Save() error {
 	now := time.Now().UTC().Truncate(time.Second)
 
-	// Unless an expiry is configured, the feed is valid for as long as its last issue was.
-	lifetime := defaultLifetime
-	if !f.Feed.Issued.IsZero() {
-		lifetime = f.Feed.Expires.Sub(f.Feed.Issued)
-	}
-	f.Feed.Issued = now
-	f.Feed.Expires = f.c.Expires
-	if f.c.Expires.IsZero() {
-		f.Feed.Expires = now.Add(lifetime)
-		if lifetime < 7*24*time.Hour {
-			f.warn("the feed keeps its previous validity period, which is less than a week: extend it with --expires")
-		}
-	}
+	f.renewValidity(now)
 
 	// The serial always grows, and is at least the current Unix time.
 	f.Feed.Serial = max(f.Feed.Serial+1, uint64(now.Unix()))
@@ -213,4 +201,21 @@ func (f *Folder) Save() error {
 		}
 	}
 	return durable.WriteFile(f.Path(), file, 0o644)
+}
+
+// renewValidity marks the feed as issued now, and sets its expiry. Unless an expiry is configured, the feed is valid
+// for as long as its last issue was.
+func (f *Folder) renewValidity(now time.Time) {
+	lifetime := defaultLifetime
+	if !f.Feed.Issued.IsZero() {
+		lifetime = f.Feed.Expires.Sub(f.Feed.Issued)
+	}
+	f.Feed.Issued = now
+	f.Feed.Expires = f.c.Expires
+	if f.c.Expires.IsZero() {
+		f.Feed.Expires = now.Add(lifetime)
+		if lifetime < 7*24*time.Hour {
+			f.warn("the feed keeps its previous validity period, which is less than a week: extend it with --expires")
+		}
+	}
 }

@@ -31,20 +31,8 @@ func Normalize(text string) string {
 func normalizeWord(word string) string {
 	dashed := strings.ReplaceAll(word, "..", "-")
 
-	// A time of day, or a range of times.
-	from, to, isRange := strings.Cut(dashed, "-")
-	if start, isTime := parseClock(from); isTime {
-		if !isRange {
-			return start.Format("15:04")
-		}
-		end, hasEnd := parseClock(strings.Replace(to, "24:00", "00:00", 1))
-		if hasEnd && !ambiguous(from, to) && !ambiguous(to, from) {
-			length := end.Sub(start)
-			if length <= 0 {
-				length += day // the range crosses midnight, and equal times mean 24 hours
-			}
-			return start.Format("15:04") + " " + lengthText(length)
-		}
+	if times, ok := normalizeTimeOrRange(dashed); ok {
+		return times
 	}
 
 	// A length in days or weeks.
@@ -61,6 +49,29 @@ func normalizeWord(word string) string {
 		return fmt.Sprintf("Etc/GMT%+d", -hours) // these zones have the opposite sign
 	}
 	return dashed
+}
+
+// normalizeTimeOrRange rewrites a time of day as "HH:MM", and a range such as 22:00-02:00 as "HH:MM LENGTH". ok is
+// false for any other word, and for an ambiguous range.
+func normalizeTimeOrRange(word string) (text string, ok bool) {
+	from, to, isRange := strings.Cut(word, "-")
+	start, isTime := parseClock(from)
+	if !isTime {
+		return "", false
+	}
+	if !isRange {
+		return start.Format("15:04"), true
+	}
+
+	end, hasEnd := parseClock(strings.Replace(to, "24:00", "00:00", 1))
+	if !hasEnd || ambiguous(from, to) || ambiguous(to, from) {
+		return "", false
+	}
+	length := end.Sub(start)
+	if length <= 0 {
+		length += day // the range crosses midnight, and equal times mean 24 hours
+	}
+	return start.Format("15:04") + " " + lengthText(length), true
 }
 
 // ambiguous reports whether clock could be am or pm, because only the other end of its range has that suffix, as in

@@ -53,21 +53,27 @@ func (s *survey) addEnding(run tracking.Ending) {
 
 	if !run.Started.IsZero() {
 		s.addRun(run)
-		switch {
-		case run.Kind == tracking.KindRollback:
-			s.tried[run.From] = "was rolled back" + decide.By(run.By)
-		case run.Result != tracking.EndFinished:
-			s.tried[run.To] = "did not succeed in run " + run.ID
-		case stillInstalled:
-			delete(s.tried, run.To)
-		default:
-			s.tried[run.To] = "has run here before"
-		}
+		s.noteRunOutcome(run)
 	}
 
 	countsForDailyLimit := run.By == autoBy && stillInstalled && !s.withdrawn(run.To)
 	if countsForDailyLimit && !s.clock.Implausible(run.Started) {
 		s.lastAuto = latestOf(s.lastAuto, s.clock.Correct(run.Started))
+	}
+}
+
+// noteRunOutcome stores in s.tried why the outcome of run keeps a version from being chosen again. A finished upgrade
+// whose version a member still runs clears that entry.
+func (s *survey) noteRunOutcome(run tracking.Ending) {
+	switch {
+	case run.Kind == tracking.KindRollback:
+		s.tried[run.From] = "was rolled back" + decide.By(run.By)
+	case run.Result != tracking.EndFinished:
+		s.tried[run.To] = "did not succeed in run " + run.ID
+	case slices.Contains(s.versions, run.To):
+		delete(s.tried, run.To)
+	default:
+		s.tried[run.To] = "has run here before"
 	}
 }
 
@@ -112,24 +118,9 @@ func (f *Follower) storeAttempts(ctx context.Context, s *survey) (changed bool, 
 		return false, nil
 	}
 
-	// Only releases that could still be chosen are kept, so the value stays small.
-	keptTried := map[string]string{}
-	for version, outcome := range s.tried {
-		release := s.feed.Find(version)
-		couldBeChosen := release != nil && s.isUpgrade(*release)
-		if couldBeChosen || s.feed == nil { // without a feed, no release can be ruled out
-			keptTried[version] = outcome
-		}
-	}
-
-	// Drop the attempts of all other releases too, except of an installed retry, which may still fail in its bake time.
-	keptAttempts := maps.Clone(s.attempts)
-	maps.DeleteFunc(keptAttempts, func(version string, a attempts) bool {
-		failedBefore := a.Cause != 0
-		installedRetry := failedBefore && slices.Contains(s.versions, version)
-		return keptTried[version] == "" && !installedRetry
-	})
-
+	// Only what still matters is kept, so the value stays small.
+	keptTried := s.triedWorthKeeping()
+	keptAttempts := s.attemptsWorthKeeping(keptTried)
 	if maps.Equal(keptTried, s.shared.Tried) && maps.EqualFunc(keptAttempts, s.shared.Attempts, attempts.equal) {
 		return false, nil
 	}
@@ -137,4 +128,29 @@ func (f *Follower) storeAttempts(ctx context.Context, s *survey) (changed bool, 
 		shared.Tried = keptTried
 		shared.Attempts = keptAttempts
 	})
+}
+
+// triedWorthKeeping returns the entries of s.tried whose releases could still be chosen.
+func (s *survey) triedWorthKeeping() map[string]string {
+	kept := map[string]string{}
+	for version, outcome := range s.tried {
+		release := s.feed.Find(version)
+		couldBeChosen := release != nil && s.isUpgrade(*release)
+		if couldBeChosen || s.feed == nil { // without a feed, no release can be ruled out
+			kept[version] = outcome
+		}
+	}
+	return kept
+}
+
+// attemptsWorthKeeping returns the entries of s.attempts for the versions in keptTried. It also keeps that of an
+// installed retry, which may still fail in its bake time.
+func (s *survey) attemptsWorthKeeping(keptTried map[string]string) map[string]attempts {
+	kept := maps.Clone(s.attempts)
+	maps.DeleteFunc(kept, func(version string, a attempts) bool {
+		failedBefore := a.Cause != 0
+		installedRetry := failedBefore && slices.Contains(s.versions, version)
+		return keptTried[version] == "" && !installedRetry
+	})
+	return kept
 }

@@ -30,12 +30,8 @@ type worker struct {
 // may be nil.
 func (f *Follower) reconcileWorker(ctx context.Context, j *job) {
 	assignedHere := j.running() && j.Member == f.c.Self
-	if assignedHere && f.worker != nil && f.worker.id == j.ID {
-		select {
-		case <-f.worker.done: // the worker could not record its result, so start again
-		default: // it is still working
-			return
-		}
+	if assignedHere && f.isWorkingOn(j) {
+		return
 	}
 
 	f.stopWorker()
@@ -51,6 +47,20 @@ func (f *Follower) reconcileWorker(ctx context.Context, j *job) {
 		defer close(w.done)
 		f.runJob(ctx, *j)
 	}()
+}
+
+// isWorkingOn reports whether this member's worker has the download j, and is still running. A worker that has exited
+// although j is still running could not record its result, and must be started again.
+func (f *Follower) isWorkingOn(j *job) bool {
+	if f.worker == nil || f.worker.id != j.ID {
+		return false
+	}
+	select {
+	case <-f.worker.done:
+		return false
+	default:
+		return true
+	}
 }
 
 // stopWorker cancels this member's download, if there is one, and waits for its goroutine.
@@ -101,15 +111,7 @@ func (f *Follower) runJob(ctx context.Context, j job) {
 			"version", j.Version, "reason", j.Failed.Reason, "error", j.Failed.Message)
 	}
 
-	err = f.updateShared(ctx, func(shared *sharedState) (bool, error) {
-		stored := shared.Download
-		if !stored.running() || stored.ID != j.ID || stored.Member != f.c.Self {
-			return false, nil // the job was cancelled, replaced or reassigned
-		}
-		shared.Download = &j
-		return true, nil
-	})
-	if err != nil {
+	if err := f.storeJobResult(ctx, &j); err != nil {
 		f.c.Log.Warn("cannot record the end of a download, retrying", "error", err)
 		return
 	}
@@ -119,6 +121,18 @@ func (f *Follower) runJob(ctx context.Context, j job) {
 		f.c.Peers.Nudge(ctx, members)
 	}
 	f.Wake()
+}
+
+// storeJobResult writes the ended download j to the record, unless it was cancelled, replaced or reassigned meanwhile.
+func (f *Follower) storeJobResult(ctx context.Context, j *job) error {
+	return f.updateShared(ctx, func(shared *sharedState) (bool, error) {
+		stored := shared.Download
+		if !stored.running() || stored.ID != j.ID || stored.Member != f.c.Self {
+			return false, nil
+		}
+		shared.Download = j
+		return true, nil
+	})
 }
 
 // awaitSurvey gathers the facts for staging a download. It waits out a leader change, which makes the record briefly
@@ -219,7 +233,12 @@ func (f *Follower) prepareDownloadDir(path string, entry feed.Archive, skip []st
 		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Member: f.c.Self, Err: err,
 			Message: f.c.Self + " cannot download", Remedy: "see its log"}
 	}
+	return f.checkDownloadSpace(path, entry, skip)
+}
 
+// checkDownloadSpace returns a refusal if this member lacks the free space to finish downloading entry to path, unless
+// skip lists that check.
+func (f *Follower) checkDownloadSpace(path string, entry feed.Archive, skip []string) error {
 	// The space must suffice for 2 files: the download, and its copy in the archive store.
 	need := 2 * entry.Size
 	if partial, err := os.Stat(path); err == nil {

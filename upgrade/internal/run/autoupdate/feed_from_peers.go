@@ -11,12 +11,7 @@ import (
 // adoptNewestFeed updates this member's feed if another member reports a newer one. It fetches the feed from that
 // member, or in a fleet schedules a poll of the source.
 func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
-	newest := f.c.Self // the member with the highest serial so far
-	for id, report := range s.answers {
-		if report.Feed != nil && report.Feed.Serial > s.answers[newest].Feed.Serial {
-			newest = id
-		}
-	}
+	newest := s.memberWithNewestFeed(f.c.Self)
 	if newest == f.c.Self {
 		return
 	}
@@ -33,6 +28,18 @@ func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
 			f.Wake()
 		}
 	}
+}
+
+// memberWithNewestFeed returns the member that reports the highest serial. That is self unless another has a higher
+// one.
+func (s *survey) memberWithNewestFeed(self string) string {
+	newest := self
+	for id, report := range s.answers {
+		if report.Feed != nil && report.Feed.Serial > s.answers[newest].Feed.Serial {
+			newest = id
+		}
+	}
+	return newest
 }
 
 // Report returns the state of this member's feed, for other members. It returns nil if no feed is configured.

@@ -44,7 +44,18 @@ func checkPolicy(p api.FeedPolicy) error {
 		}
 	}
 
-	// Refuse options that the mode would ignore.
+	if err := checkOptionsFitMode(p); err != nil {
+		return err
+	}
+
+	if p.Channel != "" {
+		return feed.CheckChannel(p.Channel)
+	}
+	return nil
+}
+
+// checkOptionsFitMode returns an error if p sets an option that its mode would ignore.
+func checkOptionsFitMode(p api.FeedPolicy) error {
 	if p.Mode != api.AutoInstall {
 		switch {
 		case p.Window != "" || p.BakeTime != 0:
@@ -58,10 +69,6 @@ func checkPolicy(p api.FeedPolicy) error {
 	limitsReleases := p.Only != "" || p.MinAge != 0 || p.Wariness != nil
 	if limitsReleases && !autoDownloads(p) {
 		return errors.New("largest step, minimum age and wariness apply only in the modes download and install")
-	}
-
-	if p.Channel != "" {
-		return feed.CheckChannel(p.Channel)
 	}
 	return nil
 }

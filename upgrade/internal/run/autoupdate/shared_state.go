@@ -90,7 +90,11 @@ func (s *sharedState) decode(data []byte) error {
 	if len(s.Policy) == 0 {
 		return nil
 	}
+	return s.decodeStoredPolicy()
+}
 
+// decodeStoredPolicy fills s.policy from its JSON in s.Policy, and validates it.
+func (s *sharedState) decodeStoredPolicy() error {
 	decoder := json.NewDecoder(bytes.NewReader(s.Policy))
 	decoder.DisallowUnknownFields() // a restriction from a newer version must not be ignored
 	if err := decoder.Decode(&s.policy); err != nil {

@@ -44,16 +44,23 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 		return nil
 	}
 
-	// If the last attempt for this release was blocked, wait for its retry delay.
-	if ownReport := s.answers[f.c.Self].Feed; next.blockedOn(ownReport) {
-		retryDelay := ownReport.Obstacle.Until.Sub(ownReport.Obstacle.Since)
-		if s.clock.Since(ownReport.Obstacle.Since) < retryDelay {
-			return nil
-		}
+	if f.awaitsRetryOfStep(s, next) {
+		return nil
 	}
 	err = f.takeStep(ctx, s, next)
 	f.setObstacle(ctx, next, err)
 	return nil
+}
+
+// awaitsRetryOfStep reports whether this member's last attempt at the release of next was blocked, and the retry delay
+// has not passed yet.
+func (f *Follower) awaitsRetryOfStep(s *survey, next step) bool {
+	ownReport := s.answers[f.c.Self].Feed
+	if !next.blockedOn(ownReport) {
+		return false
+	}
+	retryDelay := ownReport.Obstacle.Until.Sub(ownReport.Obstacle.Since)
+	return s.clock.Since(ownReport.Obstacle.Since) < retryDelay
 }
 
 // takeStep starts the run of the step's release, or requests its download.

@@ -104,17 +104,23 @@ func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
 			}
 		}
 
-		// Otherwise the only possible change is to drop an earlier objection that the mode was not install.
-		next := v.Run
-		if shared.policy.Mode == api.AutoInstall {
-			next.Objections = v.WithoutObjection(reasons.PolicyTells)
-		}
+		next := runWithoutModeObjection(&v, shared.policy.Mode)
 		unchanged := len(next.Objections) == len(v.Run.Objections)
 		if unchanged && !v.Fleet {
 			return nil, nil
 		}
 		return &next, nil
 	})
+}
+
+// runWithoutModeObjection returns a copy of v.Run. If mode is install, the copy lacks any earlier objection that the
+// policy had another mode.
+func runWithoutModeObjection(v *decide.View, mode string) tracking.Run {
+	next := v.Run
+	if mode == api.AutoInstall {
+		next.Objections = v.WithoutObjection(reasons.PolicyTells)
+	}
+	return next
 }
 
 // unstageWithdrawn discards the staged release, which the feed has withdrawn, and then its finished download. It

@@ -141,8 +141,7 @@ func (s *survey) summarizeMembers() {
 			s.unready = fault
 			continue
 		}
-		blockedByFault := s.unready != nil && s.unready.Reason != reasons.Baking // takes precedence over a bake time
-		if bake := s.bakeToAwait(&report, alarms); bake != nil && !blockedByFault {
+		if bake := s.bakeToAwait(&report, alarms); bake != nil && !s.blockedByMemberFault() {
 			s.unready = bake
 		}
 	}
@@ -154,6 +153,12 @@ func (s *survey) summarizeMembers() {
 	s.versions = slices.Compact(s.versions)
 	slices.Sort(s.platforms)
 	s.platforms = slices.Compact(s.platforms)
+}
+
+// blockedByMemberFault reports whether s.unready already names a member's fault, which takes precedence over a bake
+// time.
+func (s *survey) blockedByMemberFault() bool {
+	return s.unready != nil && s.unready.Reason != reasons.Baking
 }
 
 // reportOrRecorded returns the answer of member. For a healthy member without one, it falls back to the version,

@@ -39,10 +39,8 @@ func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
 		delay = app.transferDelay(id)
 	}
 
-	// Each run or restart gets BusyTimeout once, counted from its first delay.
-	if delay.Reason != "" && d.busyFor != id {
-		d.busyFor = id
-		d.busyEnd = time.Now().Add(app.BusyTimeout)
+	if delay.Reason != "" {
+		d.startBusyTimeout(id)
 	}
 	usedUp := d.busyFor == id && time.Until(d.busyEnd) <= 0
 	app.canWait = !usedUp // tells the next drain whether a long request may still delay the departure
@@ -57,6 +55,15 @@ func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
 	}
 	delay.Until = d.busyEnd
 	return delay, hookErr
+}
+
+// startBusyTimeout starts BusyTimeout for the run or restart id, unless it has already started. Each run or restart
+// gets that time once, counted from its first delay.
+func (d *Departure) startBusyTimeout(id string) {
+	if d.busyFor != id {
+		d.busyFor = id
+		d.busyEnd = time.Now().Add(d.app.BusyTimeout)
+	}
 }
 
 // hookDelay returns the delay that the Busy hook asks for. Its Reason is "" if there is none, or the hook has failed.

@@ -21,13 +21,11 @@ func (m *Member) detectHang(ctx context.Context) {
 			continue
 		}
 
-		// Only the time since the last outage counts as a hang. Without one, lastOutage is zero, and limits nothing.
 		members, err := m.Members(ctx)
 		if err != nil {
 			lastOutage = time.Now()
 		}
-		hangsFor := min(m.Life.Overdue(), time.Since(lastOutage))
-		if hangsFor < decide.SkipTimeout {
+		if m.overdueSince(lastOutage) < decide.SkipTimeout {
 			m.hung.Store(false)
 			continue
 		}
@@ -38,6 +36,12 @@ func (m *Member) detectHang(ctx context.Context) {
 		}
 		m.stepDown(ctx, members)
 	}
+}
+
+// overdueSince returns how long the control loop has been overdue, not counting the time before the database's last
+// outage, which may explain the delay. lastOutage is zero if there was none.
+func (m *Member) overdueSince(lastOutage time.Time) time.Duration {
+	return min(m.Life.Overdue(), time.Since(lastOutage))
 }
 
 // reportHung marks in this member's report that its control loop hangs. It also sets Unready, which a leader with an

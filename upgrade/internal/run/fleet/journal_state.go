@@ -50,34 +50,46 @@ func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journ
 		next.Pinned = inRecord.SetBy // do not catch up to the current target, which the run SetBy has set
 	}
 	next.Program = running
-	if !slices.Contains(next.Ran, running) { // Ran lists the last maxRan binaries that ran here
-		recent := next.Ran[max(0, len(next.Ran)-maxRan+1):]
-		next.Ran = append(slices.Clone(recent), running)
-	}
-
-	// Remember how far the record has come, so that a restored database can be detected. A record that has lost writes
-	// (Rewound) must not overwrite that.
-	seen := fmt.Sprint(inRecord.SetBy, " ", inRecord.Oldest, " ", inRecord.HaltedAt.Unix(), " ", inRecord.Requested,
-		" ", v.Run.ID)
-	if seen != next.Seen && !v.Rewound {
-		next.Rev = v.Run.Rev
-		next.Seen = seen
-		next.Mark = record.LastMark(&v.Run)
-	}
+	noteBinaryRan(&next, running)
+	noteRecordProgress(&next, v)
 	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(&v.Run))
 
-	// Raise the oldest version that may run here to the fleet's limit, and to the last NoWayBack on this machine
-	// (Migrated). That is permanent, so it waits for the end of a trial, in which a NoWayBack may still be retracted.
-	if stored.Idle() {
-		next.Oldest = raiseVersionLimit(next.Oldest, inRecord.Oldest, v.Local.Version)
-		next.Oldest = raiseVersionLimit(next.Oldest, next.Migrated, v.Local.Version)
+	if stored.Idle() { // during a trial, a NoWayBack may still be retracted
+		raiseOldestAllowed(&next, v)
 	}
-
 	if next.Member == m.id && m.Record.Contested() {
 		// A running clone has the same ID. A Place that matches no machine makes the next start choose a new ID.
 		next.Place = contested
 	}
 	return next
+}
+
+// noteBinaryRan adds running to state.Ran, which lists the last maxRan binaries that ran on this machine.
+func noteBinaryRan(state *journal.Fleet, running archive.Digest) {
+	if !slices.Contains(state.Ran, running) {
+		recent := state.Ran[max(0, len(state.Ran)-maxRan+1):]
+		state.Ran = append(slices.Clone(recent), running)
+	}
+}
+
+// noteRecordProgress stores in state how far the record in v has come, so that a restored database can be detected. A
+// record that has lost writes (Rewound) is not stored.
+func noteRecordProgress(state *journal.Fleet, v *decide.View) {
+	inRecord := v.Run.Fleet
+	seen := fmt.Sprint(inRecord.SetBy, " ", inRecord.Oldest, " ", inRecord.HaltedAt.Unix(), " ", inRecord.Requested,
+		" ", v.Run.ID)
+	if seen != state.Seen && !v.Rewound {
+		state.Rev = v.Run.Rev
+		state.Seen = seen
+		state.Mark = record.LastMark(&v.Run)
+	}
+}
+
+// raiseOldestAllowed permanently raises the oldest version that may run on this machine: to the fleet's limit in v, and
+// to the version that last called NoWayBack here (Migrated).
+func raiseOldestAllowed(state *journal.Fleet, v *decide.View) {
+	state.Oldest = raiseVersionLimit(state.Oldest, v.Run.Fleet.Oldest, v.Local.Version)
+	state.Oldest = raiseVersionLimit(state.Oldest, state.Migrated, v.Local.Version)
 }
 
 // installedDeliberately reports whether an operator or a requested rollback has installed the binary running, since the

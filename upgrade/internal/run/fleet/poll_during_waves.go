@@ -36,19 +36,25 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 			pause = leaderInterval
 			_, _, _ = m.backend.Record().Wait(ctx, "") // makes the backend check for changes and wake the loop
 		case view.ComesNext():
-			// This member waits for its turn. A new revision of its nudge key means that it must reread the record.
 			pause = nextWaveInterval
-			_, revision, err := m.backend.Record().Load(ctx, nudgeKey(m.id))
-			changed := lastNudge == nil || *lastNudge != revision
-			if err == nil && changed {
-				lastNudge = &revision
-				m.Reread()
-			}
+			lastNudge = m.rereadIfNudged(ctx, lastNudge)
 		default:
 			pause = nextWaveInterval
 			lastNudge = nil
 		}
 	}
+}
+
+// rereadIfNudged has the control loop reread the record if this member's nudge key has another revision than last, or
+// last is nil. It returns the revision to pass to the next call.
+func (m *Member) rereadIfNudged(ctx context.Context, last *tracking.Revision) *tracking.Revision {
+	_, revision, err := m.backend.Record().Load(ctx, nudgeKey(m.id))
+	changed := last == nil || *last != revision
+	if err != nil || !changed {
+		return last
+	}
+	m.Reread()
+	return &revision
 }
 
 // awaitsFetches reports whether the leader may be waiting for members to fetch the archive and run their checks. That

@@ -35,15 +35,7 @@ func (m *Member) Observe(v *decide.View) {
 	local := &v.Local
 	stored := m.started.Journal.Now()
 
-	// Find the version that this member could roll back to. NoWayBack and Shut both forbid the rollback.
-	rollback := stored.Target()
-	switch {
-	case local.OnTrial && !stored.NoWayBack:
-		local.Fallback = stored.OldVersion
-	case rollback != nil && !rollback.Shut && stored.Idle():
-		local.Fallback = rollback.OldVersion
-	}
-
+	setFallbackVersion(local, &stored)
 	local.IrreversibleUnshared = m.mustShareIrreversible(*v)
 	local.BarredVersion = stored.Barred()
 	local.Outcomes = stored.Fleet.Outcomes
@@ -56,6 +48,18 @@ func (m *Member) Observe(v *decide.View) {
 	local.Presence.OutputOf = run
 	local.Presence.Output = strings.Join(lines, "\n")
 	m.observeCatchUp(v)
+}
+
+// setFallbackVersion sets local.Fallback to the version that this member could roll back to, if there is one. The
+// journal forbids that rollback with NoWayBack during a trial, and with Shut afterward.
+func setFallbackVersion(local *decide.Local, stored *journal.Journal) {
+	rollback := stored.Target()
+	switch {
+	case local.OnTrial && !stored.NoWayBack:
+		local.Fallback = stored.OldVersion
+	case rollback != nil && !rollback.Shut && stored.Idle():
+		local.Fallback = rollback.OldVersion
+	}
 }
 
 // presenceLoop keeps this member's readiness and status up to date until ctx is done. The control loop publishes them

@@ -177,13 +177,7 @@ func (h *handOver) resume() (err error) {
 	close(h.resumed)
 	h.watching.Wait()
 
-	// Close and remove this process's status file.
-	if h.file != nil {
-		if !h.entry.Ended { // with Ended, this process restarts, and the next needs the file to report aborted work
-			_ = os.Remove(h.file.Name()) // on error, the next process removes it
-		}
-		h.file.Close()
-	}
+	h.releaseStatusFile()
 
 	// Take back the journal and the record.
 	_ = h.Started.Journal.Reload() // the turn repeats this, and reports the error
@@ -193,6 +187,18 @@ func (h *handOver) resume() (err error) {
 	}
 	h.fenced.Store(false)
 	return err
+}
+
+// releaseStatusFile closes and removes this process's status file, if it has one. The file stays if the entry is marked
+// as Ended: this process then restarts, and the next one needs the file to report aborted work.
+func (h *handOver) releaseStatusFile() {
+	if h.file == nil {
+		return
+	}
+	if !h.entry.Ended {
+		_ = os.Remove(h.file.Name()) // on error, the next process removes it
+	}
+	h.file.Close()
 }
 
 // retire is called when the successor has taken over permanently. From then on, this process only finishes its work,
@@ -233,27 +239,33 @@ func (h *handOver) update(edit func()) {
 	before := h.entry
 	edit()
 
-	entry := &h.entry
 	retired := h.terms.Holds != nil
 	if retired {
-		work := h.terms.Holds()
-		entry.Connections = work.Connections
-		entry.Jobs = work.Jobs
-		entry.InStop = work.InStop
-		if work.Hurried {
-			entry.State = api.OldStopping
-			entry.Until = time.Time{}
-		} else {
-			entry.State = api.OldFinishing
-			entry.Until = work.Until.UTC()
-		}
+		h.refreshRetiredEntry()
 	} else {
 		work := h.standby()
-		entry.Connections = work.Connections
-		entry.Jobs = work.Jobs
+		h.entry.Connections = work.Connections
+		h.entry.Jobs = work.Jobs
 	}
 
-	if h.file != nil && *entry != before {
-		_ = entry.Write(h.file) // on error, the lock on the file still shows that the process lives
+	if h.file != nil && h.entry != before {
+		_ = h.entry.Write(h.file) // on error, the lock on the file still shows that the process lives
+	}
+}
+
+// refreshRetiredEntry copies the open work of this retired process into h.entry, with the state and the deadline that
+// follow from it. The caller holds h.mu.
+func (h *handOver) refreshRetiredEntry() {
+	entry := &h.entry
+	work := h.terms.Holds()
+	entry.Connections = work.Connections
+	entry.Jobs = work.Jobs
+	entry.InStop = work.InStop
+	if work.Hurried {
+		entry.State = api.OldStopping
+		entry.Until = time.Time{}
+	} else {
+		entry.State = api.OldFinishing
+		entry.Until = work.Until.UTC()
 	}
 }

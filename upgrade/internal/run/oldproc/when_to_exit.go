@@ -74,31 +74,34 @@ func (h *handOver) countNewer() (n int) {
 // whyObsolete returns why an old process with the given binary and version must exit, according to its successors'
 // journal j. It returns nil if the process may continue.
 func whyObsolete(j journal.Journal, ownDigest archive.Digest, ownVersion string) error {
-	// Exit if another binary has made an irreversible change to the data. That may be the binary of the latest turn
-	// (j.New), or the one that has replaced the rollback target (target.New), and forbidden a rollback to it (Shut).
-	target := j.Target()
-	migrated := j.Migrated() && j.New != ownDigest
-	rollbackForbidden := target != nil && target.Shut && target.New != ownDigest
-	if migrated || rollbackForbidden {
+	if dataMigratedByOther(&j, ownDigest) {
 		return errors.New("its version cannot use the data any more")
 	}
 
 	otherConfirmed := j.Phase == journal.PhaseRunning && j.Confirmed && j.New != ownDigest
-	if !otherConfirmed {
-		return nil
-	}
-
-	// Another binary was accepted. That was a rollback if its version is older. If the versions cannot be compared, the
-	// journal decides.
-	order, ordered := version.Compare(ownVersion, j.NewVersion)
-	rolledBack := order > 0 // this process has the newer version
-	if !ordered {
-		rolledBack = j.IsRollback()
-	}
-	if rolledBack {
+	if otherConfirmed && installedByRollbackFrom(&j, ownVersion) {
 		return errors.New("its version was rolled back")
 	}
 	return nil
+}
+
+// dataMigratedByOther reports whether j shows that a binary other than ownDigest has made an irreversible change to the
+// data. That may be the binary of the latest turn, or the one that has replaced the rollback target.
+func dataMigratedByOther(j *journal.Journal, ownDigest archive.Digest) bool {
+	target := j.Target()
+	migrated := j.Migrated() && j.New != ownDigest
+	rollbackForbidden := target != nil && target.Shut && target.New != ownDigest
+	return migrated || rollbackForbidden
+}
+
+// installedByRollbackFrom reports whether the binary that j has installed is a rollback from ownVersion, which means
+// that its version is older. If the versions cannot be compared, the kind of the journal's turn decides.
+func installedByRollbackFrom(j *journal.Journal, ownVersion string) bool {
+	order, ordered := version.Compare(ownVersion, j.NewVersion)
+	if !ordered {
+		return j.IsRollback()
+	}
+	return order > 0
 }
 
 // watchFleet polls the fleet's record, and asks this old process to exit once its version is too old for the shared

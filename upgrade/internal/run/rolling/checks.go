@@ -45,15 +45,19 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 
 	want.Pending = safestRestartOrder(want, unready, upToDate)
 
-	// Do not stop a ready member while one outside the restart is unready. The gates of a cluster, which permit each
-	// restart, may not know of readiness.
-	stopsReadyMember := slices.ContainsFunc(want.Pending, func(id string) bool { return !unready[id] })
-	if stopsReadyMember && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady) {
+	if needsOthersReady(v, want, unready) {
 		if err := checkOthersReady(v, want, unready); err != nil {
 			return err
 		}
 	}
 	return r.checkSelfNamingHolders(ctx, v, want)
+}
+
+// needsOthersReady reports whether the members outside the restart want must be ready. That is so if it stops a ready
+// member of a cluster, because the gates that permit each restart there may not know of readiness.
+func needsOthersReady(v *decide.View, want *tracking.Restart, unready map[string]bool) bool {
+	stopsReadyMember := slices.ContainsFunc(want.Pending, func(id string) bool { return !unready[id] })
+	return stopsReadyMember && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady)
 }
 
 // safestRestartOrder returns want.Pending, reordered so that a repeated attempt with a bad setting or package harms no
@@ -128,10 +132,16 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 	if !restarts {
 		return nil
 	}
+	return r.checkSelfCanStartAgain(ctx, want, &own, file)
+}
 
+// checkSelfCanStartAgain returns a refusal unless this member, whose report is own, can start again in the restart
+// want. *file holds an earlier inspection of the installed binary, or is zero, and may be updated.
+func (r *Restarter) checkSelfCanStartAgain(ctx context.Context, want *tracking.Restart, own *api.PeerReport,
+	file *decide.InstalledFile) (err error) {
 	// A drained member may be rebooted, so its file must be able to start.
 	if want.Drain && !slices.Contains(want.Overrides, api.CheckNextStart) {
-		if err := r.checkFile(ctx, &own); err != nil {
+		if err := r.checkFile(ctx, own); err != nil {
 			return err
 		}
 	}
@@ -147,7 +157,7 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 	if want.Installed && file.Digest == own.Program { // the member already runs its file, and will be skipped
 		return nil
 	}
-	return r.checkStartable(ctx, want, &own)
+	return r.checkStartable(ctx, want, own)
 }
 
 // checkStartable returns a refusal unless this member, whose report is own, could start again.

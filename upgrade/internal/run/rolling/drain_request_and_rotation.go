@@ -44,14 +44,7 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 			return r.beginDrain(ctx, v, want, opt.Follows)
 		}
 
-		// A later request reserves the member's absence, if the member is out of rotation and the cluster can spare it.
-		if witnesses := v.DrainWitnesses(member); len(witnesses) > 0 {
-			r.c.Confirm(ctx, &v, witnesses)
-		}
-		if err := r.c.Life.ShuttingDown(); err != nil { // ReserveDrain would count this stopping server as up
-			return nil, err
-		}
-		return v.ReserveDrain(member)
+		return r.reserveDrainedAbsence(ctx, &v, member)
 	})
 	if err != nil {
 		return err
@@ -62,6 +55,18 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 		return decide.DrainBegun(member)
 	}
 	return nil
+}
+
+// reserveDrainedAbsence handles a repeated request to drain member. It returns the run that reserves the member's
+// absence, if the member is out of rotation and the cluster can spare it.
+func (r *Restarter) reserveDrainedAbsence(ctx context.Context, v *decide.View, member string) (*tracking.Run, error) {
+	if witnesses := v.DrainWitnesses(member); len(witnesses) > 0 {
+		r.c.Confirm(ctx, v, witnesses)
+	}
+	if err := r.c.Life.ShuttingDown(); err != nil { // ReserveDrain would count this stopping server as up
+		return nil, err
+	}
+	return v.ReserveDrain(member)
 }
 
 // beginDrain checks the members, and returns the run with the drain want in progress.
@@ -140,24 +145,10 @@ func (r *Restarter) Drained() bool { return r.drained.Load() != nil }
 // again, since new work may begin until then.
 func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 	if r.Drained() {
-		// This is the second call, after load balancers have noticed. Report any work that has outlasted BusyTimeout.
-		r.noteCut(ctx, r.overruled)
-		r.overruled = ""
-
-		// A member records that it is drained by asking for permission to restart. ReadRun supplies only the run.
-		return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(fresh decide.View) (*tracking.Run, error) {
-			fresh.Now = time.Now().UTC()
-			fresh.Local = v.Local
-			return fresh.AskRestart(r.id, "", 0), nil
-		})
+		return r.recordDrained(ctx, v)
 	}
 
-	// This is the first call. In a bake time, failures after the next start must not count against the release,
-	// provided that the member was ready before the drain.
-	undoExcuse := func() {}
-	if r.wasReady {
-		undoExcuse = r.c.Started.ExcuseNextStart()
-	}
+	undoExcuse := r.excuseNextStartIfReady()
 
 	noticedAt, endWarning := lameduck.Warn(ctx)
 	r.drained.Store(&outOfRotation{id: r.id, noticedAt: noticedAt, undo: func() {
@@ -166,6 +157,20 @@ func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 	}})
 	r.c.Log.Info("drain.member", "restart", r.id, "member", v.Self)
 	return nil
+}
+
+// recordDrained records that this member is out of rotation, by asking for permission to restart. It first reports any
+// work that has outlasted BusyTimeout.
+func (r *Restarter) recordDrained(ctx context.Context, v decide.View) error {
+	r.noteCut(ctx, r.overruled)
+	r.overruled = ""
+
+	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(fresh decide.View) (*tracking.Run, error) {
+		// ReadRun supplies only the run.
+		fresh.Now = time.Now().UTC()
+		fresh.Local = v.Local
+		return fresh.AskRestart(r.id, "", 0), nil
+	})
 }
 
 // returnToRotation lets the health route pass again after a drain.

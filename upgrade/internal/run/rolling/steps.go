@@ -38,21 +38,27 @@ func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error
 		return nil
 	}
 
-	// All other steps write the record. If the restart has failed in starting a newly installed file, add to its result
-	// which members have that file.
+	// All other steps write the record.
 	next := s.Run.Restart
-	if next.Installed && next.Status == tracking.Failed && next.Turn != nil {
-		digest := next.Turn.Digest
-		if digest == "" && next.Turn.Member == v.Self { // the turn names no file, but this member knows its own
-			digest = r.file.Digest
-		}
-		next.Result += r.describeHolders(ctx, *v, digest, next.Turn.Member)
-	}
+	r.addHoldersToFailure(ctx, v, next)
 	if err := r.c.Record.Apply(ctx, v, s); err != nil {
 		return err
 	}
 	r.announce(ctx, v, next)
 	return nil
+}
+
+// addHoldersToFailure acts if the restart next has failed in starting a newly installed file. It adds to the result
+// which members have that file.
+func (r *Restarter) addHoldersToFailure(ctx context.Context, v *decide.View, next *tracking.Restart) {
+	if !next.Installed || next.Status != tracking.Failed || next.Turn == nil {
+		return
+	}
+	digest := next.Turn.Digest
+	if digest == "" && next.Turn.Member == v.Self { // the turn names no file, but this member knows its own
+		digest = r.file.Digest
+	}
+	next.Result += r.describeHolders(ctx, *v, digest, next.Turn.Member)
 }
 
 // announce notifies the application, the log or other members that the restart in v has changed to next.
@@ -202,11 +208,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	standby, endStandby := r.standbyContext(ctx, current)
 	defer endStandby()
 
-	// In a bake time, failures after this restart must not count against the release, unless it is already failing.
-	undoExcuse := func() {}
-	if r.wasReady {
-		undoExcuse = r.c.Started.ExcuseNextStart()
-	}
+	undoExcuse := r.excuseNextStartIfReady()
 	err := r.c.Turn.Relaunch(ctx, standby, func() { r.stop(ctx) })
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err // this process is shutting down, or cannot serve any more
@@ -220,6 +222,15 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 
 	// A conflict makes the control loop reread the record.
 	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)
+}
+
+// excuseNextStartIfReady keeps failures after the next start from counting against a release in its bake time. It does
+// nothing if the member was already failing before its drain.
+func (r *Restarter) excuseNextStartIfReady() (undo func()) {
+	if !r.wasReady {
+		return func() {}
+	}
+	return r.c.Started.ExcuseNextStart()
 }
 
 // mayStillRestart repeats the checks just before the restart current, and reports whether they pass and the permission

@@ -49,10 +49,7 @@ const maxRunAge = 24 * time.Hour
 func (t Trust) Admit(r *tracking.Run, rel archive.Verified) error {
 	policy := t.Policy()
 
-	// Once turns have begun, check expiry as of the start of the run, so that it does not stop halfway.
-	turnsBegun := r.Status == tracking.Working && r.LastMember != ""
-	age := time.Since(r.Started)
-	if turnsBegun && age > 0 && age < maxRunAge {
+	if expiryCountsFromStart(r) {
 		policy.Now = r.Started
 	}
 
@@ -68,6 +65,14 @@ func (t Trust) Admit(r *tracking.Run, rel archive.Verified) error {
 		return RefuseArchive(err)
 	}
 	return nil
+}
+
+// expiryCountsFromStart reports whether the expiry of the release is checked as of the start of the run r. That is so
+// once turns have begun, so that the run does not stop halfway, unless the start is in the future or too long ago.
+func expiryCountsFromStart(r *tracking.Run) bool {
+	turnsBegun := r.Status == tracking.Working && r.LastMember != ""
+	age := time.Since(r.Started)
+	return turnsBegun && age > 0 && age < maxRunAge
 }
 
 // Revoked returns the keys that signed the previous binary and are no longer trusted. It returns nil if enough trusted

@@ -177,14 +177,19 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 		return result, checks
 	}
 
-	// Members report a version as their binary spells it, so use that spelling if the manifest has another or none.
-	declared := rel.Release().Manifest.Version
-	respelled := declared != answer.Version && version.Same(declared, answer.Version)
-	if declared == "" || respelled {
+	if usesBinarySpelling(rel.Release().Manifest.Version, answer.Version) {
 		result.Version = answer.Version
 	}
 	result.Waves, _ = c.binaryIn(ctx, rel).Supports(features.Waves)
 	return result, checks
+}
+
+// usesBinarySpelling reports whether the version that a binary has answered replaces the one that its manifest has
+// declared. Members report a version as their binary spells it, so it does if the manifest has another spelling or
+// none.
+func usesBinarySpelling(declared, answered string) bool {
+	respelled := declared != answered && version.Same(declared, answered)
+	return declared == "" || respelled
 }
 
 // checkUpgrade checks this machine and the release for the upgrade in progress. It returns the result for this member's

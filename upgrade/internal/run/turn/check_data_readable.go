@@ -45,10 +45,15 @@ func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.
 	case reversal.Unreadable:
 		return c.refuseUnreadable(v, to, hookErr)
 	}
-
 	if !restore {
 		return nil
 	}
+	return c.checkCopyRestorable(v, to)
+}
+
+// checkCopyRestorable returns a refusal unless the pre-upgrade copy of the data for the version to can be restored with
+// this server's restart method.
+func (c *Checker) checkCopyRestorable(v *decide.View, to string) *api.Refusal {
 	if c.c.Machine.Method.Overlaps {
 		return c.Data.mayRestoreInHandOver(v, to)
 	}

@@ -48,12 +48,18 @@ func (t *Turn) observeRequest(local *decide.Local, run string, own *tracking.Tur
 	local.UnansweredNonce = request.unansweredNonce
 	local.RequestRetryIn = max(0, time.Until(request.retryAt))
 
-	// An application without a Drain hook gets a grace time, a fixed wait in place of draining. It begins once in each
-	// attempt, when the binary is prepared.
-	prepared := own != nil && own.State == tracking.Prepared
-	if !prepared || t.c.App.Grace() <= 0 {
+	if own != nil && own.State == tracking.Prepared {
+		t.observeGraceTime(local, run, own)
+	}
+}
+
+// observeGraceTime sets local.GraceLeft for the prepared turn own. An application without a Drain hook gets a grace
+// time, a fixed wait in place of draining, which begins once in each attempt. The caller holds t.mu.
+func (t *Turn) observeGraceTime(local *decide.Local, run string, own *tracking.Turn) {
+	if t.c.App.Grace() <= 0 {
 		return
 	}
+	request := &t.request
 	attempt := fmt.Sprint(run, own.Attempt)
 	if request.graceFor != attempt {
 		request.graceFor = attempt

@@ -147,14 +147,8 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 		return t.failInstall(ctx, &v, progress, err)
 	}
 
-	// The permission to restart is a lease. If Stop took long, or this process was frozen, the lease has expired and
-	// the run may be over. Install nothing then: restart a stopped application, or else give the permission back.
 	if t.departure.Lease().Expired() {
-		if progress.stopped {
-			return t.restartUnchanged(ctx)
-		}
-		v.Local.LeaseExpired = true
-		return t.Apply(ctx, &v, v.ReturnPermission(*v.Run.Turn(t.Self)))
+		return t.callOffExpiredRestart(ctx, &v, progress)
 	}
 
 	// From here on, a shutdown is handled like a crash: the next start determines how far the turn got.
@@ -173,6 +167,16 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 		}
 	}
 	return t.startInstalled(ctx, &v, progress, pendingRename)
+}
+
+// callOffExpiredRestart ends a restart whose permission has expired, because Stop took long or this process was frozen.
+// The run may be over, so nothing is installed. It restarts a stopped application, or else gives the permission back.
+func (t *Turn) callOffExpiredRestart(ctx context.Context, v *decide.View, progress restartProgress) error {
+	if progress.stopped {
+		return t.restartUnchanged(ctx)
+	}
+	v.Local.LeaseExpired = true
+	return t.Apply(ctx, v, v.ReturnPermission(*v.Run.Turn(t.Self)))
 }
 
 // drainAndRecheck drains the clients unless that is done, and makes sure that the application may still be stopped. If

@@ -48,15 +48,7 @@ func (s *transferState) recordAttempt(err error) {
 // TransferLeadership asks the backend to transfer leadership to the member named to, and records the attempt for
 // backoff. It does not rely on the result, because the next observation shows which member leads.
 func (t *Turn) TransferLeadership(ctx context.Context, v *decide.View, to string) error {
-	// A backend may fall back to any healthy voter. Rule out members that may not be applying the replicated log, or
-	// whose data may be corrupt.
-	for _, member := range v.Members {
-		id := string(member.ID)
-		if id != t.Self && v.UnfitToLead(id) {
-			ctx = cluster.Ignore(ctx, member.ID)
-		}
-	}
-
+	ctx = t.ignoreUnfitLeaders(ctx, v)
 	limited, cancel := context.WithTimeoutCause(ctx, transferTimeout, fmt.Errorf("not done within %v", transferTimeout))
 	defer cancel()
 	began := time.Now()
@@ -76,4 +68,16 @@ func (t *Turn) TransferLeadership(ctx context.Context, v *decide.View, to string
 		t.Log.Info("transferred leadership", "to", to, "took", took)
 	}
 	return nil
+}
+
+// ignoreUnfitLeaders returns a context that rules out, as the next leader, the other members that may not be applying
+// the replicated log or whose data may be corrupt. A backend may otherwise fall back to any healthy voter.
+func (t *Turn) ignoreUnfitLeaders(ctx context.Context, v *decide.View) context.Context {
+	for _, member := range v.Members {
+		id := string(member.ID)
+		if id != t.Self && v.UnfitToLead(id) {
+			ctx = cluster.Ignore(ctx, member.ID)
+		}
+	}
+	return ctx
 }

@@ -236,15 +236,9 @@ func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, release archive
 		return nil, fmt.Errorf("prepared %s, but this run installs %s", prepared.Program, want)
 	}
 
-	// The rules contain only a hash of the server's arguments. Older library versions need the arguments themselves.
 	next := t.Started.Binary(prepared.Path, prepared.Program)
-	knowsHash, _ := next.Supports(features.ArgsSum)
-	if rules != nil && !knowsHash {
-		withArgs := *rules
-		withArgs.Args = t.Started.Start.Args
-		if err := t.editJournal(func(j *journal.Journal) { j.Guard = &withArgs }); err != nil {
-			return nil, err
-		}
+	if err := t.storeArgsForOlderLibrary(next, rules); err != nil {
+		return nil, err
 	}
 
 	if t.Started.Booted {
@@ -254,4 +248,16 @@ func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, release archive
 
 	dataNotes, err := t.Data.prepareCopies(v, next)
 	return append(prepared.Notes, dataNotes...), err
+}
+
+// storeArgsForOlderLibrary adds the server's arguments to the journal's rules for the trial of next, if its library
+// version cannot use the hash that the rules normally contain. rules may be nil.
+func (t *Turn) storeArgsForOlderLibrary(next features.Binary, rules *journal.Guard) error {
+	knowsHash, _ := next.Supports(features.ArgsSum)
+	if rules == nil || knowsHash {
+		return nil
+	}
+	withArgs := *rules
+	withArgs.Args = t.Started.Start.Args
+	return t.editJournal(func(j *journal.Journal) { j.Guard = &withArgs })
 }
