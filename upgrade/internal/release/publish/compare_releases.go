@@ -12,12 +12,17 @@ import (
 // servers cannot install r. It only warns, since each finding can be intended. It needs only the feed, not the older
 // archives. d is the draft of r, or zero if r is only being promoted.
 func (f *Folder) Compare(r feed.Release, d Draft) {
-	// accounted holds the platforms that need no warning, or have had one.
-	accounted := platforms(r)
-	// Older publishers listed a directory of assets as a variant. Such a directory is not a lost platform.
-	for _, name := range d.Unused {
-		accounted = append(accounted, strings.TrimPrefix(path.Dir(name), "bin/"))
+	f.warnOfLostPlatforms(r, d)
+	if r.Keys != nil {
+		f.compareKeys(r, d)
 	}
+	f.compareNewer(r)
+}
+
+// warnOfLostPlatforms warns once about each platform that an earlier release had and r lacks. d is the draft of r.
+func (f *Folder) warnOfLostPlatforms(r feed.Release, d Draft) {
+	// accounted holds the platforms that need no warning, or have had one.
+	accounted := append(platforms(r), unusedAssetDirs(d)...)
 	for _, old := range predecessors(f.Feed.Releases, r) {
 		lost := slices.DeleteFunc(platforms(old), func(p string) bool { return slices.Contains(accounted, p) })
 		accounted = append(accounted, lost...)
@@ -27,11 +32,15 @@ func (f *Folder) Compare(r feed.Release, d Draft) {
 				r.Version, strings.Join(lost, ", "), old.Version)
 		}
 	}
+}
 
-	if r.Keys != nil {
-		f.compareKeys(r, d)
+// unusedAssetDirs returns the directories of the unused files of d, named like platforms. Older publishers listed a
+// directory of assets as a variant, and such a directory is not a lost platform.
+func unusedAssetDirs(d Draft) (dirs []string) {
+	for _, name := range d.Unused {
+		dirs = append(dirs, strings.TrimPrefix(path.Dir(name), "bin/"))
 	}
-	f.compareNewer(r)
+	return dirs
 }
 
 // predecessors returns the releases that servers run when they are offered r: the last one that is still offered in its

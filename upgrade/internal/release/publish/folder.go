@@ -84,15 +84,11 @@ func (f *Folder) load(ctx context.Context) error {
 	}
 
 	signed, err := readFeed(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
-	if c.New {
-		// A feed exists already. Accept it only if this repeats the job that has created it.
-		repeated := err == nil && signed.Find(c.First) != nil && reflect.DeepEqual(signed.CounterBase, c.CounterBase)
-		if !repeated {
-			return &api.Refusal{
-				Kind: api.Conflict, Reason: reasons.FeedExists,
-				Message: f.Path() + " already exists",
-				Remedy:  "omit --new",
-			}
+	if c.New && (err != nil || !f.repeatsCreationOf(signed)) {
+		return &api.Refusal{
+			Kind: api.Conflict, Reason: reasons.FeedExists,
+			Message: f.Path() + " already exists",
+			Remedy:  "omit --new",
 		}
 	}
 	if err != nil {
@@ -107,6 +103,12 @@ func (f *Folder) load(ctx context.Context) error {
 	f.Feed = signed.Feed
 	f.signers = signed.Signers
 	return nil
+}
+
+// repeatsCreationOf reports whether this job repeats the one that has created the existing feed. Only such a job may
+// set Config.New although there is a feed.
+func (f *Folder) repeatsCreationOf(existing *feed.Signed) bool {
+	return existing.Find(f.c.First) != nil && reflect.DeepEqual(existing.CounterBase, f.c.CounterBase)
 }
 
 // readFeed reads the feed at path, and verifies it with keys.

@@ -20,11 +20,7 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 	s.attempts = map[string]attempts{}
 	maps.Copy(s.attempts, s.shared.Attempts)
 
-	// Include the run that has just ended if the history lacks it, because writing the history may have failed.
-	if current, ended := s.run.Ending(); ended && !(tracking.History{Runs: history}).Has(current.ID) {
-		history = append([]tracking.Ending{current}, history...)
-	}
-	for _, ending := range slices.Backward(history) { // oldest first
+	for _, ending := range slices.Backward(s.withLatestEnding(history)) { // oldest first
 		s.addEnding(ending)
 	}
 
@@ -40,6 +36,16 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 	}
 	s.addFleetRollbacks()
 	s.addUnstaged()
+}
+
+// withLatestEnding returns history, newest first, including the run that has just ended. The stored history may lack
+// that run, because writing it may have failed.
+func (s *survey) withLatestEnding(history []tracking.Ending) []tracking.Ending {
+	current, ended := s.run.Ending()
+	if !ended || (tracking.History{Runs: history}).Has(current.ID) {
+		return history
+	}
+	return append([]tracking.Ending{current}, history...)
 }
 
 // addEnding adds a run of the history to s.tried, s.attempts and s.lastAuto. Runs must be added oldest first.

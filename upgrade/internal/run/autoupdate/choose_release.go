@@ -292,8 +292,11 @@ func (x *facts) whyNoStep() *tracking.Waiting {
 	if mode == api.AutoNotify || len(x.newer()) == 0 || x.whyFeedUnusable() != nil {
 		return whyNoLatest
 	}
+	return x.whyClusterNotReady()
+}
 
-	// The policy is to download or install, and the feed has a newer release. Is the cluster ready?
+// whyClusterNotReady returns why the state of the cluster rules out an automatic download or installation, or nil.
+func (x *facts) whyClusterNotReady() *tracking.Waiting {
 	switch {
 	case x.run.Fleet.Halted != "": // the database may have lost a change of the policy
 		return waiting(reasons.CommitsLost, "check the policy, and resume", "%s", x.run.Fleet.Halted)

@@ -57,13 +57,18 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 		return f.download(ctx, d, func(int64, int64) {})
 	}
 
-	// The database has the archive too. A run uses the feed's host only if its release was downloaded from there.
-	beingInstalled := decide.UnderWay(&run) && run.Archive.Digest == string(d)
-	fromFeed := run.Kind != tracking.KindRollback && shared.Download != nil && shared.Download.Digest == string(d)
-	if beingInstalled && !fromFeed { // an upload or a rollback
+	if runBypassesFeed(&run, shared.Download, d) {
 		return nil, errNotInFeed
 	}
 	return f.downloadQuickly(ctx, d)
+}
+
+// runBypassesFeed reports whether run is installing the archive d, and got it from an upload or for a rollback. A run
+// uses the feed's host only if its release was downloaded from there. last is the latest download, or nil.
+func runBypassesFeed(run *tracking.Run, last *job, d archive.Digest) bool {
+	beingInstalled := decide.UnderWay(run) && run.Archive.Digest == string(d)
+	fromFeed := run.Kind != tracking.KindRollback && last != nil && last.Digest == string(d)
+	return beingInstalled && !fromFeed
 }
 
 // downloadQuickly downloads the archive d, but fails early if the host is slow or has failed recently, so that the
@@ -73,21 +78,14 @@ func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.Re
 		return nil, errNotInFeed
 	}
 
-	// Cancel the download unless it advances by a step in each stepTime. This uses cancellation, not a deadline: the
-	// download may poll the feed, and a poll that exceeds a deadline counts as failed, which blocks updates.
+	// A stall cancels the download. A deadline would not do: the download may poll the feed, and a poll that exceeds a
+	// deadline counts as failed, which blocks updates.
 	downloadCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	timer := time.AfterFunc(stepTime, cancel)
-	defer timer.Stop()
-	var lastStep int64
-	onProgress := func(have, size int64) {
-		if have-lastStep >= min(stepSize, size/4) {
-			lastStep = have
-			timer.Reset(stepTime)
-		}
-	}
+	stallTimer := time.AfterFunc(stepTime, cancel)
+	defer stallTimer.Stop()
 
-	body, err := f.download(downloadCtx, d, onProgress)
+	body, err := f.download(downloadCtx, d, resetOnEachStep(stallTimer))
 	if err == nil || ctx.Err() != nil { // the download has succeeded, or the caller has given up
 		return body, err
 	}
@@ -100,6 +98,18 @@ func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.Re
 		f.hostFailed.Store(&now)
 	}
 	return nil, err
+}
+
+// resetOnEachStep returns a progress callback that restarts timer whenever a download has advanced by a step: stepSize,
+// or a quarter of a small archive.
+func resetOnEachStep(timer *time.Timer) func(have, size int64) {
+	var lastStep int64
+	return func(have, size int64) {
+		if have-lastStep >= min(stepSize, size/4) {
+			lastStep = have
+			timer.Reset(stepTime)
+		}
+	}
 }
 
 // download fetches the archive d from the feed's source into a temporary file, which is deleted on Close. Only one such

@@ -197,7 +197,12 @@ func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err
 		return "", err
 	}
 	f.poll(ctx) // the release may have been withdrawn meanwhile
+	return f.stageWithRetries(ctx, j, path)
+}
 
+// stageWithRetries stages the archive of j, which is at path, and returns the ID of the run. It retries temporary
+// failures for a minute.
+func (f *Follower) stageWithRetries(ctx context.Context, j job, path string) (run string, err error) {
 	deadline := time.Now().Add(time.Minute)
 	for {
 		run, err = f.stage(ctx, j, path)

@@ -24,22 +24,27 @@ func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 		}
 
 		key := seenKey(release)
-		since := stored[key]
-		lowerBound := x.feed.Issued // for the correction below: no release is seen before a feed offers it
-		if since.IsZero() {         // the release is new
-			since = x.now
-		} else if since.Before(lowerBound) { // an earlier feed offered the release
-			lowerBound = since
-		}
+		seen[key] = x.offeredSince(release, stored[key])
 
-		// Correct the time for steps of the wall clock, but never to before lowerBound or the release's publication.
-		seen[key] = latestOf(x.clock.Correct(since), lowerBound, release.Published)
-
-		// This call only makes the clock remember the result, so that its age runs from now, even if the wall clock
-		// steps before the next round.
+		// Make the clock remember the result, so that its age runs from now even if the wall clock steps.
 		x.clock.Correct(seen[key])
 	}
 	return seen
+}
+
+// offeredSince returns the time since which release has been offered, corrected for steps of the wall clock. stored is
+// the earlier result, or zero for a new release. The correction never goes back to before the release was published,
+// or before a feed offered it.
+func (x *facts) offeredSince(release feed.Release, stored time.Time) time.Time {
+	if stored.IsZero() {
+		return latestOf(x.clock.Correct(x.now), x.feed.Issued, release.Published)
+	}
+
+	firstOffered := x.feed.Issued
+	if stored.Before(firstOffered) { // an earlier feed offered the release
+		firstOffered = stored
+	}
+	return latestOf(x.clock.Correct(stored), firstOffered, release.Published)
 }
 
 // updateFirstSeen stores when each offered release was first seen, which is when its minimum age begins. In a fleet
@@ -49,14 +54,22 @@ func (f *Follower) updateFirstSeen(ctx context.Context, s *survey) {
 		return
 	}
 	if s.view.Fleet {
-		known := s.fleet // update a copy first, to see whether the record needs a write
-		if s.view.Leads() && known.updateSeen(s) {
-			f.editFleetState(ctx, func(m *fleetState) bool { return m.updateSeen(s) })
-		}
-		return
+		f.updateFirstSeenInRecord(ctx, s)
+	} else {
+		f.updateFirstSeenInFile(s)
 	}
+}
 
-	// Outside a fleet, the times are in this machine's state file.
+// updateFirstSeenInRecord has a fleet's leader write the times to the record, if they have changed.
+func (f *Follower) updateFirstSeenInRecord(ctx context.Context, s *survey) {
+	known := s.fleet // update a copy first, to see whether the record needs a write
+	if s.view.Leads() && known.updateSeen(s) {
+		f.editFleetState(ctx, func(m *fleetState) bool { return m.updateSeen(s) })
+	}
+}
+
+// updateFirstSeenInFile writes the times to this machine's state file, if they have changed.
+func (f *Follower) updateFirstSeenInFile(s *survey) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.signed == nil || f.signed.Serial != s.feed.Serial { // the feed has changed since s, so wait for the next round

@@ -196,9 +196,7 @@ func (f *Follower) round(loopCtx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 
-	// If another fleet member has reported a newer feed, poll now: this member can get it only from the source.
-	wasBehind := f.behind.Swap(false)
-	if wasBehind && s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
+	if f.takeReasonToPollEarly(s) {
 		f.pollWithin(ctx, askTimeout)
 		if s, err = f.loopSurvey(ctx); err != nil {
 			return 0, err
@@ -227,6 +225,13 @@ func (f *Follower) round(loopCtx context.Context) (time.Duration, error) {
 		f.notify(ctx, s, status)
 	}
 	return f.roundDelay(len(s.view.Members), status.Waiting), err
+}
+
+// takeReasonToPollEarly reports whether to poll now because another fleet member has reported a newer feed, which this
+// member can get only from the source. It clears that report, even if polling is not allowed now.
+func (f *Follower) takeReasonToPollEarly(s *survey) bool {
+	wasBehind := f.behind.Swap(false)
+	return wasBehind && s.shared.policy.Mode != api.AutoOff && f.mayPollAgain()
 }
 
 // roundDelay returns the time until the next round, which grows with the number of members. If the wait in the status

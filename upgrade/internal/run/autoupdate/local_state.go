@@ -26,16 +26,7 @@ func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
 // loadLocal brings the cached feed in line with this machine's state file, which holds the newest feed seen here. Only
 // the first call reads the file. The caller holds f.mu.
 func (f *Follower) loadLocal() {
-	// f.stored means that the file held the cached feed. If an operator has deleted the file since, discard that feed.
-	_, err := os.Stat(statePath(f.c.Dir))
-	deleted := f.stored && errors.Is(err, fs.ErrNotExist)
-	if deleted {
-		f.signed = nil
-		f.local.File = nil
-		f.stored = false
-		f.etag = ""
-	}
-
+	f.discardFeedIfFileDeleted()
 	if f.loaded || f.c.Dir == "" { // an earlier call has read the file, or there is none
 		return
 	}
@@ -47,6 +38,18 @@ func (f *Follower) loadLocal() {
 	}
 	f.own.CheckedAt = f.local.CheckedAt
 	f.stored = f.signed != nil // readLocal has set f.signed if the file holds a feed
+}
+
+// discardFeedIfFileDeleted discards the cached feed if an operator has deleted the state file that held it. The caller
+// holds f.mu.
+func (f *Follower) discardFeedIfFileDeleted() {
+	_, err := os.Stat(statePath(f.c.Dir))
+	if f.stored && errors.Is(err, fs.ErrNotExist) {
+		f.signed = nil
+		f.local.File = nil
+		f.stored = false
+		f.etag = ""
+	}
 }
 
 // readLocal reads the state file into f.local, and its verified feed into f.signed. The caller holds f.mu.

@@ -107,21 +107,25 @@ func (f *Follower) notify(ctx context.Context, s *survey, status api.StatusFeed)
 		if f.alreadySent(s, notice.ID) {
 			continue
 		}
-		if !f.c.Notices.Send(ctx, notice) {
-			continue
+		if f.c.Notices.Send(ctx, notice) {
+			f.recordNoticeSent(ctx, s, notice.ID)
 		}
+	}
+}
 
-		f.mu.Lock()
-		f.local.Notified = withNotice(f.local.Notified, notice.ID)
-		_ = f.saveLocal()
-		f.mu.Unlock()
+// recordNoticeSent stores the ID of a sent notification in this machine's state file, and in a fleet also in the
+// record, so that it is not sent again.
+func (f *Follower) recordNoticeSent(ctx context.Context, s *survey, id string) {
+	f.mu.Lock()
+	f.local.Notified = withNotice(f.local.Notified, id)
+	_ = f.saveLocal()
+	f.mu.Unlock()
 
-		if s.view.Fleet {
-			f.editFleetState(ctx, func(m *fleetState) bool {
-				m.Notified = withNotice(m.Notified, notice.ID)
-				return true
-			})
-		}
+	if s.view.Fleet {
+		f.editFleetState(ctx, func(m *fleetState) bool {
+			m.Notified = withNotice(m.Notified, id)
+			return true
+		})
 	}
 }
 

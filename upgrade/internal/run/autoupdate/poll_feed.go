@@ -54,7 +54,11 @@ func (f *Follower) poll(ctx context.Context) {
 	if err == nil && file != nil { // there is no file if the feed is unchanged
 		err = f.accept(file, nil)
 	}
+	f.recordPoll(etag, err)
+}
 
+// recordPoll stores the outcome of a poll, and schedules the next one. err is nil if the poll has succeeded.
+func (f *Follower) recordPoll(etag string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := time.Now()
@@ -143,10 +147,14 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 			return s, nil
 		}
 	}
+	return f.refreshByOwnPoll(ctx)
+}
 
-	// The leader was not asked or has failed, so this member polls.
+// refreshByOwnPoll polls the feed from this member, and returns a new snapshot that shows any failure of that poll.
+func (f *Follower) refreshByOwnPoll(ctx context.Context) (*survey, error) {
 	f.pollNow(ctx)
-	if s, err = f.survey(ctx); err != nil {
+	s, err := f.survey(ctx)
+	if err != nil {
 		return nil, err
 	}
 

@@ -56,30 +56,42 @@ func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 // retried. Runs must be added oldest first.
 func (x *facts) addRun(e tracking.Ending) {
 	if e.Kind == tracking.KindRollback {
-		// A rollback counts against the version that it removed, e.From.
-		x.addAttempt(e.From, rolledBack, e.Ended)
-		// If an operator has requested the rollback, or it was cancelled, the cause byOperator overrides rolledBack.
-		if !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
-			x.addAttempt(e.From, byOperator, e.Ended)
-		}
+		x.addRollbackRun(e)
 		return
 	}
+	x.countUpgradeRun(e)
+	x.addAttempt(e.To, upgradeFailureCause(e), e.Ended)
+}
 
-	// The run is an upgrade to e.To. The first such run counts as an attempt, and so does each automatic one after it.
+// addRollbackRun counts the rollback e against the version that it removed.
+func (x *facts) addRollbackRun(e tracking.Ending) {
+	x.addAttempt(e.From, rolledBack, e.Ended)
+
+	// If an operator has requested the rollback, or it was cancelled, the cause byOperator overrides rolledBack.
+	if !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
+		x.addAttempt(e.From, byOperator, e.Ended)
+	}
+}
+
+// countUpgradeRun adds the upgrade e to the runs that have tried its version. The first run counts, and so does each
+// automatic one after it, up to limits.MaxTries.
+func (x *facts) countUpgradeRun(e tracking.Ending) {
 	known := x.attempts[e.To]
 	newRetry := e.By == autoBy && len(known.Runs) < limits.MaxTries && !slices.Contains(known.Runs, e.ID)
 	if len(known.Runs) == 0 || newRetry {
 		known.Runs = append(slices.Clip(known.Runs), e.ID)
 		x.attempts[e.To] = known
 	}
+}
 
-	var failure cause // none if the run has finished
+// upgradeFailureCause returns why the upgrade e did not finish, or the zero cause if it did.
+func upgradeFailureCause(e tracking.Ending) (failure cause) {
 	if e.Result == tracking.EndCancelled && !decide.IsAutomatic(e.CancelledBy) {
 		failure = byOperator
 	} else if e.Result != tracking.EndFinished {
 		failure = runFailed
 	}
-	x.addAttempt(e.To, failure, e.Ended)
+	return failure
 }
 
 // addFleetRollbacks adds the rollbacks that a fleet's members remember to x.tried and x.attempts, because the history

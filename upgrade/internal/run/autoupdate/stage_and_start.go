@@ -113,11 +113,7 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 	download := s.shared.Download
 	stagedByDownload := s.staged() && download != nil && download.Run == s.run.ID
 	if stagedByDownload && s.predatesRollback(download) {
-		// The database had lost a rollback of this release. The rollback returned to the record only after the
-		// download's last check, so the download went on to stage the release.
-		return true, f.unstage(ctx, s.run.ID, func(v *decide.View) tracking.Run {
-			return v.RemoveRestored(download.Version + " was rolled back")
-		})
+		return true, f.unstageRolledBack(ctx, s, download)
 	}
 
 	stagedByPolicy := s.staged() && s.run.By == autoBy
@@ -135,6 +131,14 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 	}
 
 	return f.storeAttempts(ctx, s)
+}
+
+// unstageRolledBack unstages the release that download has staged although it was rolled back. That happens if the
+// database had lost the rollback, and the rollback returned to the record only after the download's last check.
+func (f *Follower) unstageRolledBack(ctx context.Context, s *survey, download *job) error {
+	return f.unstage(ctx, s.run.ID, func(v *decide.View) tracking.Run {
+		return v.RemoveRestored(download.Version + " was rolled back")
+	})
 }
 
 // trackDownloaderAbsence notes since when the member that has the running download has not answered, and reports

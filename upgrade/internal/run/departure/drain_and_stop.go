@@ -222,11 +222,7 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 		noMoreResumes()
 	}
 
-	if n := int(cutoff.Unfinished(ctx).Load()); n > 0 {
-		cut = "the restart cuts " + humanize.Count(n, "request", "requests") + " that outlasted the drain"
-	} else if err != nil {
-		cut = "the restart cuts any requests in flight, because Drain failed: " + err.Error()
-	}
+	cut = describeCutRequests(ctx, err)
 
 	awaitAndResume := func() {
 		if resume := <-resumes; resume != nil { // nil if the hook has failed or was not called
@@ -234,6 +230,18 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 		}
 	}
 	return func() { a.undoDrain(cutoff.UndoForcedDrain, awaitAndResume) }, cut
+}
+
+// describeCutRequests describes the requests that the restart cuts off after a forced drain, or returns "" if there are
+// none. ctx is the context of that drain, and drainErr is its result.
+func describeCutRequests(ctx context.Context, drainErr error) string {
+	if n := int(cutoff.Unfinished(ctx).Load()); n > 0 {
+		return "the restart cuts " + humanize.Count(n, "request", "requests") + " that outlasted the drain"
+	}
+	if drainErr != nil {
+		return "the restart cuts any requests in flight, because Drain failed: " + drainErr.Error()
+	}
+	return ""
 }
 
 // Drained reports whether Drain has succeeded, and was not undone.

@@ -41,8 +41,7 @@ const archivesRetry = 5 * time.Second
 // syncArchivesLoop keeps exactly the archives that members may need in the backend, until ctx is done. It acts only on
 // the leader and on the member that received the current upload.
 func (m *Member) syncArchivesLoop(ctx context.Context) {
-	var syncedState string // the state at the last sync
-	var retryAt time.Time  // zero unless that sync has to be repeated
+	var last archiveSync
 
 	tick := time.NewTicker(presenceInterval)
 	defer tick.Stop()
@@ -64,20 +63,35 @@ func (m *Member) syncArchivesLoop(ctx context.Context) {
 			continue
 		}
 
-		run := &view.Run
-		state := fmt.Sprint(run.ID, run.Status, decide.NeededArchives(run), run.Fleet.Halted, view.Leads())
-		retryDue := !retryAt.IsZero() && !time.Now().Before(retryAt)
-		if state == syncedState && !retryDue {
+		state := archiveSyncState(&view)
+		if last.isCurrent(state) {
 			continue
 		}
 
 		err = m.syncArchivesOnce(ctx, &view)
-		syncedState = state
-		retryAt = time.Time{}
-		if err != nil || run.Status == tracking.Staging { // during staging, look again for the arriving archive
-			retryAt = time.Now().Add(archivesRetry)
+		last = archiveSync{state: state}
+		if err != nil || view.Run.Status == tracking.Staging { // during staging, look again for the arriving archive
+			last.retryAt = time.Now().Add(archivesRetry)
 		}
 	}
+}
+
+// archiveSync describes a past sync of the backend's archives.
+type archiveSync struct {
+	state   string    // the result of archiveSyncState at that time
+	retryAt time.Time // zero unless the sync has to be repeated
+}
+
+// isCurrent reports whether the sync was made in state, and is not due to be repeated.
+func (s archiveSync) isCurrent(state string) bool {
+	retryDue := !s.retryAt.IsZero() && !time.Now().Before(s.retryAt)
+	return state == s.state && !retryDue
+}
+
+// archiveSyncState returns a text that changes whenever v calls for a new sync of the archives.
+func archiveSyncState(v *decide.View) string {
+	run := &v.Run
+	return fmt.Sprint(run.ID, run.Status, decide.NeededArchives(run), run.Fleet.Halted, v.Leads())
 }
 
 // receivedUpload reports whether an archive is being staged that was uploaded to this member.

@@ -36,7 +36,12 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 	}
 	m.log.Info("catching up with the fleet before the application starts")
 	m.beforeStart.Store(true)
+	return true, m.runUntilCaughtUp(ctx, run)
+}
 
+// runUntilCaughtUp runs the upgrade engine by calling run, and stops it when awaitCatchUp returns. An error of the
+// engine takes precedence over the result of awaitCatchUp.
+func (m *Member) runUntilCaughtUp(ctx context.Context, run func(context.Context) error) error {
 	// The engine outlives ctx, because awaitCatchUp decides when it is safe to stop it.
 	engineCtx, stopEngine := context.WithCancel(context.WithoutCancel(ctx))
 	verdict := make(chan error, 1)
@@ -49,9 +54,9 @@ func (m *Member) BeforeStart(ctx context.Context, run func(context.Context) erro
 	catchUpErr := <-verdict
 
 	if engineErr != nil {
-		return true, engineErr
+		return engineErr
 	}
-	return true, catchUpErr
+	return catchUpErr
 }
 
 // mustCatchUp reads the record, and reports whether this member must try to install the fleet's target version before

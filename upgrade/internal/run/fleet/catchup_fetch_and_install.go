@@ -57,21 +57,28 @@ func (m *Member) observeCatchUp(v *decide.View) {
 		local.Presence.Unready = true
 	}
 
-	// Publish why the member is behind. If the release is ready to install, publish the cause of the delay instead.
-	local.Presence.Behind = m.catchUp.why
-	if local.CanCatchUp && v.MayCatchUp() {
-		if delay := v.CatchUpDelayReason(); delay != "" {
-			local.Presence.Behind = delay
-			if m.notReady != nil {
-				local.Presence.Behind += fmt.Sprintf(": %.300s", m.notReady)
-			}
-		}
-	}
+	local.Presence.Behind = m.whyStillBehind(v)
 
 	// A member that is permitted to restart publishes how long its new binary has to become healthy.
 	if slices.Contains(v.Run.Fleet.CatchingUp, m.id) {
 		local.Presence.Confirm = m.Turn.ConfirmTimeout()
 	}
+}
+
+// whyStillBehind returns why this member has not caught up yet. If the release is ready to install, that is the cause
+// of the delay. The caller holds m.mu, and has set v.Local.CanCatchUp.
+func (m *Member) whyStillBehind(v *decide.View) string {
+	if !v.Local.CanCatchUp || !v.MayCatchUp() {
+		return m.catchUp.why
+	}
+	delay := v.CatchUpDelayReason()
+	if delay == "" {
+		return m.catchUp.why
+	}
+	if m.notReady != nil {
+		delay += fmt.Sprintf(": %.300s", m.notReady)
+	}
+	return delay
 }
 
 // Follow is called by the control loop with each new view. It updates the journal, and starts or stops the background
@@ -82,12 +89,7 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 	}
 	m.judgeSuspect(databaseReached)
 	m.updateJournal(v)
-
-	// Via marks an intermediate release in the journal, and is obsolete once the member runs the target.
-	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
-	if arrived && m.started.Journal.Now().Fleet.Via != "" {
-		_ = m.started.Journal.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // retried with the next write
-	}
+	m.forgetIntermediateOnArrival(v)
 
 	needsFetch, whyBlocked := m.shouldCatchUp(v)
 
@@ -109,6 +111,15 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 		m.beginFetch(ctx, *v, 0)
 	case !fetchBegun:
 		m.beginFetch(ctx, *v, 0)
+	}
+}
+
+// forgetIntermediateOnArrival clears Via, the journal's mark of an intermediate release, once this member runs the
+// fleet's target and has finished its trial.
+func (m *Member) forgetIntermediateOnArrival(v *decide.View) {
+	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
+	if arrived && m.started.Journal.Now().Fleet.Via != "" {
+		_ = m.started.Journal.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // retried with the next write
 	}
 }
 
@@ -261,16 +272,7 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 // soloRun returns a private run, not stored in the fleet's record, that installs a on this member to catch up with the
 // target of v.
 func (m *Member) soloRun(v *decide.View, a tracking.Archive) tracking.Run {
-	// Skip the checks that the fleet's upgrade has skipped, but still refuse a binary that was rolled back here.
-	skip := slices.Clone(v.Run.Fleet.Skip)
-	skip = slices.DeleteFunc(skip, func(id string) bool { return id == precheck.FailedBefore })
-
-	// Also skip NextUpgrade: the fleet has accepted the target, and this member's feed may be as old as its image.
-	skip = decide.Union(skip, []string{precheck.NextUpgrade})
-	if v.Outdated() != "" { // this binary may never become ready with the current data, and cannot serve anyway
-		skip = decide.Union(skip, []string{precheck.ServerReady, precheck.Withdrawn})
-	}
-
+	skip := checksSkippedInCatchUp(v)
 	kind := v.CatchUpKind()
 	if m.belowFloor(*v) { // this machine has installed a later release than the target before
 		kind = tracking.KindRollback
@@ -286,6 +288,20 @@ func (m *Member) soloRun(v *decide.View, a tracking.Archive) tracking.Run {
 		By:        "the fleet",
 		Overrides: skip,
 	}
+}
+
+// checksSkippedInCatchUp returns the IDs of the checks that a member skips when it catches up with the target of v.
+func checksSkippedInCatchUp(v *decide.View) []string {
+	// Skip the checks that the fleet's upgrade has skipped, but still refuse a binary that was rolled back here.
+	skip := slices.Clone(v.Run.Fleet.Skip)
+	skip = slices.DeleteFunc(skip, func(id string) bool { return id == precheck.FailedBefore })
+
+	// Also skip NextUpgrade: the fleet has accepted the target, and this member's feed may be as old as its image.
+	skip = decide.Union(skip, []string{precheck.NextUpgrade})
+	if v.Outdated() != "" { // this binary may never become ready with the current data, and cannot serve anyway
+		skip = decide.Union(skip, []string{precheck.ServerReady, precheck.Withdrawn})
+	}
+	return skip
 }
 
 // belowFloor reports whether the target's release counter is lower than the highest that this machine has installed.

@@ -33,15 +33,7 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 
 	report := m.Report(ctx)
 	m.reported = sources
-
-	// Some parts of a report can change although the sources above do not. A report with such a part expires at once.
-	changesWithTime := report.Bake != nil || report.Setback.Pending
-	dependsOnOtherFiles := len(report.Old) > 0 || report.Data != nil
-	if changesWithTime || dependsOnOtherFiles {
-		m.reportExpires = time.Time{}
-	} else {
-		m.reportExpires = time.Now().Add(maxReportAge)
-	}
+	m.reportExpires = peerReportExpiry(&report)
 
 	m.mu.Lock()
 	m.keepPublishedEnd(m.peer.Bake, report.Bake)
@@ -52,6 +44,17 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 	if text, err := json.Marshal(report); err == nil {
 		m.setPresence(func(p *tracking.Presence) { p.Peer = string(text) })
 	}
+}
+
+// peerReportExpiry returns when report must be rebuilt even if its reportSources are unchanged. The result is zero,
+// which means at once, if the report has a part that changes independently of them.
+func peerReportExpiry(report *api.PeerReport) time.Time {
+	changesWithTime := report.Bake != nil || report.Setback.Pending
+	dependsOnOtherFiles := len(report.Old) > 0 || report.Data != nil
+	if changesWithTime || dependsOnOtherFiles {
+		return time.Time{}
+	}
+	return time.Now().Add(maxReportAge)
 }
 
 // keepPublishedEnd gives next the end time of published, unless the change is worth a write. The end of an observation
@@ -90,17 +93,24 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 		if !alreadyRead {
 			stored, _ = m.Record.Report(ctx, id) // an error counts as no answer
 		}
-
-		var report api.PeerReport
-		if err := json.Unmarshal([]byte(stored.Presence.Peer), &report); err != nil || report.Member != id {
-			continue
+		if report, ok := decodePeerReport(id, stored); ok {
+			found[id] = report
 		}
-		// A hung engine sets Unready too, which does not mean that the application has stopped serving.
-		report.Ready = !stored.Presence.Unready || stored.Presence.Hung
-		report.At = stored.At
-		found[id] = report
 	}
 	return found
+}
+
+// decodePeerReport extracts the status report of the member id from its entry in the record. ok is false if the entry
+// holds no valid report of that member.
+func decodePeerReport(id string, stored tracking.Report) (report api.PeerReport, ok bool) {
+	if err := json.Unmarshal([]byte(stored.Presence.Peer), &report); err != nil || report.Member != id {
+		return api.PeerReport{}, false
+	}
+
+	// A hung engine sets Unready too, which does not mean that the application has stopped serving.
+	report.Ready = !stored.Presence.Unready || stored.Presence.Hung
+	report.At = stored.At
+	return report, true
 }
 
 // healthyPeers returns the IDs of the healthy members, except this one.

@@ -44,13 +44,7 @@ func publishIrreversible(ctx context.Context, backend Backend, started *guard.St
 		v.Now = time.Now().UTC()
 		v.Local.Version = started.Identity.Version
 		if refusal := v.MayMigrate(); refusal != nil {
-			// The migration is refused. If the journal bans a rollback that the fleet's record still allows (Unshared),
-			// lift the ban: the application may exit before it runs the engine, and its next start must be able to
-			// roll back.
-			if barredVersion := started.Journal.Now().Barred(); barredVersion != "" && v.Unshared(barredVersion) {
-				return nil, errors.Join(refusal, started.Journal.Edit((*journal.Journal).Reopen))
-			}
-			return nil, refusal
+			return nil, liftUnsharedBan(started, &v, refusal)
 		}
 
 		// Write the new limit, unless the record needs no change.
@@ -63,6 +57,17 @@ func publishIrreversible(ctx context.Context, backend Backend, started *guard.St
 		return err
 	}
 	return toNudge.flush(ctx, backend.Record())
+}
+
+// liftUnsharedBan follows up on a refused migration. If the journal bans a rollback that the fleet's record still
+// allows, it lifts that ban: the application may exit before it runs the engine, and its next start must be able to
+// roll back. It returns refusal, joined with any error from the journal.
+func liftUnsharedBan(started *guard.Started, v *decide.View, refusal error) error {
+	barredVersion := started.Journal.Now().Barred()
+	if barredVersion != "" && v.Unshared(barredVersion) {
+		return errors.Join(refusal, started.Journal.Edit((*journal.Journal).Reopen))
+	}
+	return refusal
 }
 
 // BarRollback records in the journal that a rollback is forbidden, because another member has reported that the

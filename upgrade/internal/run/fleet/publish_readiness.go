@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -82,8 +83,8 @@ func (m *Member) presenceLoop(ctx context.Context) {
 			lastReadyCheck = time.Now()
 		}
 		pause := presenceInterval
-		if !ready { // poll faster, because a starting server is usually ready soon
-			pause = min(pause, max(time.Since(began)/4, health.MaxAge/5))
+		if !ready {
+			pause = pauseWhileUnready(began)
 		}
 
 		m.refreshPeerReport(ctx)
@@ -91,9 +92,7 @@ func (m *Member) presenceLoop(ctx context.Context) {
 		m.setPresence(func(p *tracking.Presence) { p.Duplicate = duplicate })
 
 		// An idle control loop would not notice that it may retry a rolled-back release.
-		setback := m.started.Journal.Now().Setback
-		retryDue := setback.Excused && m.started.Clock.Since(setback.At) >= limits.RetryGap
-		if retryDue != retryWasDue {
+		if retryDue := m.rolledBackRetryDue(); retryDue != retryWasDue {
 			retryWasDue = retryDue
 			m.Record.Wake()
 		}
@@ -105,6 +104,18 @@ func (m *Member) presenceLoop(ctx context.Context) {
 		}
 		wait.For(ctx, pause)
 	}
+}
+
+// pauseWhileUnready returns the time between readiness checks of an unready server, which have been running since
+// began. The pause is short at first, because a starting server is usually ready soon.
+func pauseWhileUnready(began time.Time) time.Duration {
+	return min(presenceInterval, max(time.Since(began)/4, health.MaxAge/5))
+}
+
+// rolledBackRetryDue reports whether this member may now retry a release whose rollback was excused.
+func (m *Member) rolledBackRetryDue() bool {
+	setback := m.started.Journal.Now().Setback
+	return setback.Excused && m.started.Clock.Since(setback.At) >= limits.RetryGap
 }
 
 // checkReadiness calls the Ready hook, stores the result in this member's status, and reports whether it has passed.

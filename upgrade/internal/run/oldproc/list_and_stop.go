@@ -72,29 +72,43 @@ func (o *Others) StandsBy() bool {
 // application, and removes the status file. It returns when none is left, or ctx is done. self is this process. While
 // it has a successor of its own, Report pauses, and the successor reports instead.
 func (o *Others) Report(ctx context.Context, member string, self *Self, rec *record.Record, notices *events.Notices) {
-	recorded := map[int]bool{} // by PID, so that a failed notification does not repeat the transcript's line
+	reporter := lostWorkReporter{member: member, rec: rec, notices: notices, recorded: map[int]bool{}}
 	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {
 		for _, old := range o.entries() {
 			if old.Alive || self.fenced.Load() { // fenced means that this process has a successor, which reports
 				continue
 			}
-
-			// After a failure the status file stays, so the next poll tries again.
-			lostWork := old.DescribeLostWork()
-			if lostWork != "" && !recorded[old.PID] {
-				if err := recordLostWork(ctx, rec, member, old.Restart, lostWork); err != nil {
-					continue
-				}
-				recorded[old.PID] = true
+			if !reporter.report(ctx, old) {
+				continue // the status file stays, so the next poll tries again
 			}
-			if lostWork != "" && !notices.Send(ctx, lostWorkNotice(member, old, lostWork)) {
-				continue
-			}
-
 			_ = os.Remove(old.File) // on error, the process is reported again
 			rec.Wake()              // a commit may have waited
 		}
 	}
+}
+
+// lostWorkReporter reports the work that the old processes of a member have aborted.
+type lostWorkReporter struct {
+	member   string
+	rec      *record.Record
+	notices  *events.Notices
+	recorded map[int]bool // by PID, so that a failed notification does not repeat the transcript's line
+}
+
+// report writes any work that old has aborted to the transcript, and notifies the application. It returns false if
+// either has failed.
+func (r lostWorkReporter) report(ctx context.Context, old oldfile.Entry) bool {
+	lostWork := old.DescribeLostWork()
+	if lostWork == "" {
+		return true
+	}
+	if !r.recorded[old.PID] {
+		if err := recordLostWork(ctx, r.rec, r.member, old.Restart, lostWork); err != nil {
+			return false
+		}
+		r.recorded[old.PID] = true
+	}
+	return r.notices.Send(ctx, lostWorkNotice(r.member, old, lostWork))
 }
 
 // lostWorkNotice returns the notification that the process old of member has aborted the work that text describes.

@@ -27,11 +27,9 @@ func (h *handOver) watch(ownDigest archive.Digest) {
 	installedAtHandOver := h.Started.Journal.Now().New
 	wereTooMany := false
 	for wait.For(h.stopCtx, watchInterval) == nil {
-		// The journal on disk shows what the successors have installed. A rolling restart does not update it, so it may
-		// predate a manual installation. After such a restart, trust it only once it names another installed binary.
+		// The journal on disk shows what the successors have installed.
 		onDisk, err := journal.Load(h.Started.Program)
-		mayBeStale := h.entry.Restart != "" && onDisk.New == installedAtHandOver
-		if err == nil && !mayBeStale {
+		if err == nil && !h.journalMayBeStale(onDisk.New, installedAtHandOver) {
 			if why := whyObsolete(onDisk, ownDigest, ownVersion); why != nil {
 				h.requestStop(why)
 			}
@@ -50,6 +48,12 @@ func (h *handOver) watch(ownDigest archive.Digest) {
 		}
 		wereTooMany = tooMany
 	}
+}
+
+// journalMayBeStale reports whether the journal may predate a manual installation. A rolling restart does not update
+// the journal, so after such a restart it counts only once it names another installed binary than at the hand-over.
+func (h *handOver) journalMayBeStale(installedNow, installedAtHandOver archive.Digest) bool {
+	return h.entry.Restart != "" && installedNow == installedAtHandOver
 }
 
 // limit returns how many old processes may keep finishing their work after hand-overs. It returns 0, for no limit,

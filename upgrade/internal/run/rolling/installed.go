@@ -73,13 +73,8 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool,
 		return file, r.refuseFile(reasons.WrongDigest, "is not readable: "+err.Error(), replacePackage)
 	}
 
-	// r.link is the path by which the server was started, perhaps a symbolic link. It must still lead to the binary.
-	if r.link != "" {
-		if target, _ := filepath.EvalSymlinks(r.link); target != started.Program.Path {
-			return file, r.refuseFile(reasons.WrongDigest,
-				"was started as "+r.link+", which now leads to "+cmp.Or(target, "no file"),
-				"replace the file rather than a link to it; or restart through your supervisor, one member at a time")
-		}
+	if err := r.checkStartLink(); err != nil {
+		return file, err
 	}
 
 	// Only a file that is new to this member needs a probe.
@@ -95,6 +90,21 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool,
 	}
 	file.Version = probed.Version
 	return file, r.checkNewFile(ctx, file, allowOlder)
+}
+
+// checkStartLink returns a refusal if the path by which the server was started, perhaps a symbolic link, no longer
+// leads to its binary.
+func (r *Restarter) checkStartLink() error {
+	if r.link == "" {
+		return nil
+	}
+	target, _ := filepath.EvalSymlinks(r.link)
+	if target == r.c.Started.Program.Path {
+		return nil
+	}
+	return r.refuseFile(reasons.WrongDigest,
+		"was started as "+r.link+", which now leads to "+cmp.Or(target, "no file"),
+		"replace the file rather than a link to it; or restart through your supervisor, one member at a time")
 }
 
 // checkNewFile returns a refusal unless this member may switch to the installed file, which has passed its probe.
@@ -168,9 +178,7 @@ func (r *Restarter) checkSkippable(ctx context.Context, current *tracking.Restar
 		return nil
 	}
 
-	// A wait for MinHealthy that this process has not reported comes from an earlier process, which exited during it.
-	reported := current.Turn.Waiting
-	if reported != nil && reported.Reason == reasons.Soaking && !r.soaking {
+	if r.exitedWhileSoaking(current) {
 		r.failSkippable(ctx, "it keeps exiting")
 		return nil
 	}
@@ -183,6 +191,13 @@ func (r *Restarter) checkSkippable(ctx context.Context, current *tracking.Restar
 		r.failSkippable(ctx, err.Error())
 	}
 	return nil
+}
+
+// exitedWhileSoaking reports whether an earlier process exited while it waited for MinHealthy. That is so if the turn
+// shows such a wait, but this process has not reported one.
+func (r *Restarter) exitedWhileSoaking(current *tracking.Restart) bool {
+	reported := current.Turn.Waiting
+	return reported != nil && reported.Reason == reasons.Soaking && !r.soaking
 }
 
 // failSkippable sets r.failure for a member that already runs its file, and is not ready for the reason why. It does

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // AwaitStaged waits until every member has the archive of run. If a member lacks free space, waiting would not help, so
@@ -73,23 +74,27 @@ func stagingOutcome(current *tracking.Run, id string) error {
 func (s *Stager) awaitNoSpaceReport(ctx context.Context, run string) *api.Refusal {
 	var position tracking.Revision
 	for first := true; ; first = false {
-		keys, now, err := s.c.Tracking.Wait(ctx, position)
+		keys, next, err := s.c.Tracking.Wait(ctx, position)
 		if err != nil {
 			return nil // AwaitStaged gets the same error
 		}
-		position = now
+		position = next
 
 		refusal := s.findNoSpaceReport(ctx, keys, run)
-		if first && refusal != nil {
-			// That report predates this request, and space may have been freed since. Give the member time to poll its
-			// disk, and then read all reports again.
-			wait.For(ctx, spaceInterval+time.Second)
-			refusal = s.findNoSpaceReport(ctx, nil, run)
+		if first && refusal != nil { // the report predates this request
+			refusal = s.recheckNoSpaceReports(ctx, run)
 		}
 		if refusal != nil || ctx.Err() != nil {
 			return refusal
 		}
 	}
+}
+
+// recheckNoSpaceReports gives the members time to poll their disks, since space may have been freed. It then reads all
+// reports again, and returns a refusal if the archive of run still does not fit on some member.
+func (s *Stager) recheckNoSpaceReports(ctx context.Context, run string) *api.Refusal {
+	wait.For(ctx, spaceInterval+time.Second)
+	return s.findNoSpaceReport(ctx, nil, run)
 }
 
 // findNoSpaceReport returns a refusal if a member has reported that the archive of run does not fit on its disk. It
@@ -139,26 +144,33 @@ func (s *Stager) timeoutRefusal(ctx context.Context, cause error) error {
 		return refusal
 	}
 
-	var lacking []string
+	firstID, lacking := membersLackingArchive(&view)
+	if len(lacking) > 0 {
+		refusal.Member = firstID
+		refusal.Message = fmt.Sprintf("the archive has not reached %s after %v",
+			strings.Join(lacking, ", "), s.c.Timeout)
+	}
+	return refusal
+}
+
+// membersLackingArchive describes each participant that does not hold the run's archive: its ID, and its reason if it
+// has reported one. firstID is the ID of the first such member.
+func membersLackingArchive(view *decide.View) (firstID string, descriptions []string) {
 	for _, member := range view.Participants() {
 		id := string(member.ID)
 		report := view.Reports[id]
 		if view.Holds(report) {
 			continue
 		}
-		if refusal.Member == "" {
-			refusal.Member = id
+		if firstID == "" {
+			firstID = id
 		}
 
-		entry := id
+		description := id
 		if report.Lacks != nil && report.Lacks.Run == view.Run.ID {
-			entry += " (" + report.Lacks.Text + ")"
+			description += " (" + report.Lacks.Text + ")"
 		}
-		lacking = append(lacking, entry)
+		descriptions = append(descriptions, description)
 	}
-	if len(lacking) > 0 {
-		refusal.Message = fmt.Sprintf("the archive has not reached %s after %v",
-			strings.Join(lacking, ", "), s.c.Timeout)
-	}
-	return refusal
+	return firstID, descriptions
 }

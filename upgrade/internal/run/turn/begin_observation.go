@@ -152,12 +152,15 @@ func (t *Trial) completeBake(ctx context.Context, bake journal.Bake) journal.Bak
 		bake.NoRollback = why
 	}
 
-	// A file shows how the last process exited. At the end of a trial, TakeExit clears it, so that a panic from the
-	// trial does not count in the observation. But if the file says that this process is stopping on request, it must
-	// stay.
+	t.clearExitOfTrial()
+	return bake
+}
+
+// clearExitOfTrial clears the file that shows how the last process exited, so that a panic during the trial does not
+// count in the observation that follows. The file stays if it shows that this process is stopping on request.
+func (t *Trial) clearExitOfTrial() {
 	isStopping := crashlog.PeekExit(t.Started.Program) == crashlog.ExitRequested
 	if t.Started.Booted && t.Started.OnTrial() && !isStopping {
 		crashlog.TakeExit(t.Started.Program)
 	}
-	return bake
 }

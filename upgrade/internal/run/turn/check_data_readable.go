@@ -91,14 +91,8 @@ func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 // AskReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
 // "". known is false if there is no reliable answer now, for example because the hook timed out.
 func (c *Checker) AskReadable(ctx context.Context, version string) (why string, known bool) {
-	// Escaped means that the running binary was installed because the previous one crashed on an entry of the log. The
-	// hook is not asked then. The crash is known to be the fault of the previous binary once the running one has caught
-	// up, and has thus applied that entry.
 	if c.journal().Escaped {
-		if !c.Health.CaughtUp(ctx, 0) {
-			return "", false
-		}
-		return version + " crashes on an entry of the log", true
+		return c.whyUnreadableAfterEscape(ctx, version)
 	}
 	if c.c.Readable == nil {
 		return "", true
@@ -116,6 +110,16 @@ func (c *Checker) AskReadable(ctx context.Context, version string) (why string, 
 	}
 	why = fmt.Sprintf("%s cannot read the data: %v", version, err)
 	return why, ctx.Err() == nil && !hookTimedOut(err)
+}
+
+// whyUnreadableAfterEscape answers in place of the Readable hook, if the running binary was installed because version
+// crashed on an entry of the log. The crash is known to be the fault of version once the running binary has caught up,
+// and has thus applied that entry.
+func (c *Checker) whyUnreadableAfterEscape(ctx context.Context, version string) (why string, known bool) {
+	if !c.Health.CaughtUp(ctx, 0) {
+		return "", false
+	}
+	return version + " crashes on an entry of the log", true
 }
 
 // hookTimedOut reports whether err means that a hook gave no answer within its time limit.

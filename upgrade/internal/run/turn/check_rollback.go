@@ -84,14 +84,18 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, run trackin
 	if refusal == nil {
 		return result, nil
 	}
+	return checkedWithRefusal(result, refusal), refusal
+}
 
+// checkedWithRefusal returns result with the reason, the text and the failed check of refusal.
+func checkedWithRefusal(result tracking.Checked, refusal *api.Refusal) tracking.Checked {
 	result.Reason = refusal.Reason
 	result.Text = refusal.Message
 	result.Check = soleFailedCheck(refusal)
 	if refusal.Err != nil { // the record has no field for a cause
 		result.Text += ": " + refusal.Err.Error()
 	}
-	return result, refusal
+	return result
 }
 
 // checkRollbackToPrevious checks that the previous binary is the target of the rollback run, and that this machine can

@@ -14,9 +14,7 @@ import (
 func (t *Turn) CleanUp(ctx context.Context) error {
 	t.Undrain()
 
-	phase := t.journal().Phase
-	turnIsOpen := phase == journal.PhaseClaimed || phase == journal.PhaseReplacing || phase == journal.PhaseReturning
-	mustClose := turnIsOpen && !t.Started.OnTrial() // closing the journal would end the trial
+	mustClose := t.hasAbandonedTurnToClose()
 
 	t.mu.Lock()
 	t.cleanedUp = true
@@ -37,6 +35,14 @@ func (t *Turn) CleanUp(ctx context.Context) error {
 		return nil
 	}
 	return t.editJournal(func(j *journal.Journal) { *j = j.Closed() })
+}
+
+// hasAbandonedTurnToClose reports whether the journal has an open turn that CleanUp must close. A turn whose binary is
+// on trial stays open, because closing it would end the trial.
+func (t *Turn) hasAbandonedTurnToClose() bool {
+	phase := t.journal().Phase
+	turnIsOpen := phase == journal.PhaseClaimed || phase == journal.PhaseReplacing || phase == journal.PhaseReturning
+	return turnIsOpen && !t.Started.OnTrial()
 }
 
 // NoteEnded records in the journal which runs have ended, given the current run. Restoring a backup rewinds the record

@@ -37,13 +37,18 @@ func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
 	}
 
 	// Remove the trace once the new binary can no longer fail in its turn or its observation.
-	own := v.Run.Turn(t.Self)
-	acceptedForGood := own != nil && own.State == tracking.Accepted && !decide.Observes(&v.Run)
-	turnOver := failed || saved.Idle() || acceptedForGood
+	turnOver := failed || saved.Idle() || t.acceptedWithoutObservation(v)
 	if turnOver && !t.Started.Observed() {
 		t.trace().Remove()
 		t.traceRemoved = true
 	}
+}
+
+// acceptedWithoutObservation reports whether the run has accepted this member's new binary, and does not go on to
+// observe it.
+func (t *Turn) acceptedWithoutObservation(v *decide.View) bool {
+	own := v.Run.Turn(t.Self)
+	return own != nil && own.State == tracking.Accepted && !decide.Observes(&v.Run)
 }
 
 // keepProbeOutput saves, for run, the last output of a binary whose probe has failed in checks.

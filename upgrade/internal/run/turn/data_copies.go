@@ -148,29 +148,34 @@ func (d *Data) restoreCopy(v *decide.View, overlaps bool, stopErr error) error {
 // addOutcome adds to next, the next state of v.Run, what a rollback did with this member's data. It acts only in the
 // step in which the member reports that it has rolled back.
 func (d *Data) addOutcome(v *decide.View, next *tracking.Run) {
-	if d == nil || next.ID != v.Run.ID {
-		return
-	}
-	before := v.Run.Turn(v.Self)
-	after := next.Turn(v.Self)
-	if before == nil || after == nil || before.State == after.State {
-		return
-	}
-
-	// A local rollback fails the turn. In a requested rollback, the member rejoins with the previous binary.
-	failed := after.State == tracking.TurnFailed
-	rolledBackOnRequest := after.State == tracking.Rejoining && next.Kind == tracking.KindRollback
-	if !failed && !rolledBackOnRequest {
+	if d == nil || !stepReportsRollback(v, next) {
 		return
 	}
 
 	status := d.files.Status(v.Local.Version)
-	neverPrepared := before.State == tracking.Granted || before.State == tracking.Claimed
+	stateBefore := v.Run.Turn(v.Self).State
+	neverPrepared := stateBefore == tracking.Granted || stateBefore == tracking.Claimed
 	if status.Outcome == "" || neverPrepared {
 		return
 	}
 	next.NoteData(tracking.DataOutcome{Member: v.Self, Outcome: status.Outcome, Text: status.Text, Rest: status.Rest})
 	next.Add(v.Now, v.Self, "member.data", status.Text)
+}
+
+// stepReportsRollback reports whether the step from v.Run to next is the one in which this member would report a
+// rollback. A local rollback fails its turn. In a requested rollback, it rejoins with the previous binary.
+func stepReportsRollback(v *decide.View, next *tracking.Run) bool {
+	if next.ID != v.Run.ID {
+		return false
+	}
+	before := v.Run.Turn(v.Self)
+	after := next.Turn(v.Self)
+	if before == nil || after == nil || before.State == after.State {
+		return false
+	}
+
+	rolledBackOnRequest := after.State == tracking.Rejoining && next.Kind == tracking.KindRollback
+	return after.State == tracking.TurnFailed || rolledBackOnRequest
 }
 
 // prune deletes the backups of the application's data whose binaries are no longer kept for a rollback, once run has
@@ -211,8 +216,12 @@ func (d *Data) Describe(p *api.PlanReport, answers map[string]api.PeerReport) []
 		lines = append(lines, fmt.Sprintf("%s is copied before %s opens it; the copy stays as long as %s is kept",
 			d.files.Path, p.To, p.From))
 	}
+	return append(lines, d.describeUncheckedBinaries(p, answers)...)
+}
 
-	// Name every binary that would open the data unchecked after a rollback.
+// describeUncheckedBinaries returns a line of the plan p for each binary that would open the data unchecked after a
+// rollback. answers are the reports of the other members.
+func (d *Data) describeUncheckedBinaries(p *api.PlanReport, answers map[string]api.PeerReport) (lines []string) {
 	const unchecked = "has an earlier version of the library, and does not check the data when a rollback starts it"
 	target := d.started.Journal.Now().Target()
 	if target != nil && d.previousHasOlderLibrary() {

@@ -23,14 +23,18 @@ func (t *Turn) Hold(ctx context.Context, v *decide.View) error {
 	if v.Standalone() {
 		return t.Apply(ctx, v, v.FailRun(v.Draft(), t.Self, rejection.Reason, t.Self+" "+rejection.Text))
 	}
+	t.rejectInChecks(ctx, v, rejection)
+	return nil
+}
 
-	// Any other member gives the outcome as the result of its checks. Reject also adds the rejection to the member's
-	// report, unless the member needs no archive.
-	needsArchive := t.Staging.Reject(ctx, v, *rejection)
+// rejectInChecks sets the result of this member's checks, after it has rejected the run's release. The checks fail,
+// unless the member needs no archive.
+func (t *Turn) rejectInChecks(ctx context.Context, v *decide.View, rejection *tracking.Lack) {
+	needsArchive := t.Staging.Reject(ctx, v, *rejection) // if so, this adds the rejection to the member's report
 	if !needsArchive {
 		// This member already runs the release, so it passes without the archive.
 		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Digest, Waves: true})
-		return nil
+		return
 	}
 
 	// The failed check ends an upgrade in progress. A rollback continues without this member.
@@ -38,7 +42,6 @@ func (t *Turn) Hold(ctx context.Context, v *decide.View) error {
 		rejection.Reason = reasons.NoPrevious
 	}
 	t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Reason: rejection.Reason, Text: rejection.Text})
-	return nil
 }
 
 // Check checks this machine for the run, unless the request that started it has done so, and

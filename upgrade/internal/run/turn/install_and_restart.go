@@ -28,15 +28,9 @@ func (e *FatalError) Unwrap() error { return e.err }
 // writes that can be done early come first, because a standalone server still serves during them. The order of the
 // steps determines what a crash leaves behind; see package journal.
 func (t *Turn) Restart(ctx context.Context, v decide.View) error {
-	// A standalone server has not drained its clients yet, so it can still obey a cancellation: its turn goes back to
-	// Prepared, without the request.
+	// A standalone server has not drained its clients yet, so it can still obey a cancellation.
 	if v.Standalone() && v.Run.Wish == tracking.Cancel {
-		const text = "did not use its permission to restart: the run was cancelled"
-		withdrawRequest := func(own *tracking.Turn) {
-			own.Asked = ""
-			own.Answer = ""
-		}
-		return t.Apply(ctx, &v, v.TurnStep(t.Self, tracking.Prepared, text, withdrawRequest))
+		return t.withdrawRestartRequest(ctx, &v)
 	}
 
 	// A fleet member that catches up on its own may have lost its permission meanwhile.
@@ -66,7 +60,22 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	if step.Do != decide.ActNothing {
 		return t.Apply(ctx, &v, step)
 	}
+	return t.restartUnderWatchdog(ctx, v, prepared)
+}
 
+// withdrawRestartRequest returns this member's turn in a cancelled run to Prepared, without its request to restart.
+func (t *Turn) withdrawRestartRequest(ctx context.Context, v *decide.View) error {
+	const text = "did not use its permission to restart: the run was cancelled"
+	withdrawRequest := func(own *tracking.Turn) {
+		own.Asked = ""
+		own.Answer = ""
+	}
+	return t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, withdrawRequest))
+}
+
+// restartUnderWatchdog starts the watchdog, and then installs the prepared file and restarts. If the watchdog cannot
+// start, nothing is installed.
+func (t *Turn) restartUnderWatchdog(ctx context.Context, v decide.View, prepared durable.Info) error {
 	stopWatchdog, err := t.startWatchdog(ctx)
 	if err != nil && ctx.Err() != nil {
 		return nil // shutting down; the next start continues
@@ -224,10 +233,7 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 		return nil
 	}
 
-	// A failed hand-over needs its own recovery, unless it has changed nothing: no new process was started, and this
-	// process has reacquired whatever it had released.
-	nothingChanged := errors.Is(err, linger.ErrNotStarted) && !errors.Is(err, restart.ErrNotReacquired)
-	if handOver && !nothingChanged {
+	if handOver && !handOverChangedNothing(err) {
 		return t.recoverFromHandOver(ctx, err)
 	}
 	if ctx.Err() != nil {
@@ -239,6 +245,12 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 		err = errors.Join(err, t.Binaries.Install(ctx, nil))
 	}
 	return t.abortRestart(ctx, v, progress, err)
+}
+
+// handOverChangedNothing reports whether a hand-over that has failed with err needs no recovery of its own: no new
+// process was started, and this process has reacquired whatever it had released.
+func handOverChangedNothing(err error) bool {
+	return errors.Is(err, linger.ErrNotStarted) && !errors.Is(err, restart.ErrNotReacquired)
 }
 
 // beginInstall does the part of the installation that is possible while the server still serves, to shorten the pause

@@ -57,13 +57,7 @@ func (t *Turn) mayStillReportRollback(run *tracking.Run, bake *journal.Bake) boo
 
 // endingOf returns the entry of the history for a local rollback.
 func (t *Turn) endingOf(local journal.LocalRollback, inFleet bool) tracking.Ending {
-	// The entry's ID is a hash of identity. Fleet members that roll back from the same release get the same ID and so
-	// share one entry, or their entries would displace all runs from the history.
-	identity := []string{local.Run, local.From, local.To}
-	if !inFleet {
-		identity = append(identity, t.Self, local.At.Format(time.RFC3339Nano))
-	}
-	sum := sha256.Sum256(fmt.Append(nil, identity))
+	sum := sha256.Sum256(fmt.Append(nil, t.rollbackIdentity(local, inFleet)))
 
 	// The reason may go on to quote the application, which not every reader of the history may see.
 	why, _, _ := strings.Cut(local.Why, ": ")
@@ -84,4 +78,14 @@ func (t *Turn) endingOf(local journal.LocalRollback, inFleet bool) tracking.Endi
 		ending.By = "put-back"
 	}
 	return ending
+}
+
+// rollbackIdentity returns the values that determine the ID of a local rollback in the history. Fleet members that roll
+// back from the same release share one entry, or their entries would displace all runs from the history.
+func (t *Turn) rollbackIdentity(local journal.LocalRollback, inFleet bool) []string {
+	identity := []string{local.Run, local.From, local.To}
+	if !inFleet {
+		identity = append(identity, t.Self, local.At.Format(time.RFC3339Nano))
+	}
+	return identity
 }

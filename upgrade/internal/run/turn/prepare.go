@@ -39,9 +39,7 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 		usesPrevious: v.Run.Kind == tracking.KindRollback && !t.c.Checker.usesArchive(*v),
 	}
 
-	// A release from an archive must be admitted, unless the journal shows that it was valid when this run began.
-	saved := t.journal()
-	admitted := saved.Run == v.Run.ID && saved.Admitted
+	admitted := t.admittedEarlierInRun(v)
 	if !prep.usesPrevious && !admitted {
 		var refusal *api.Refusal
 		if errors.As(t.Trust.Admit(&v.Run, prep.release), &refusal) {
@@ -63,6 +61,13 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 
 	notes, err := t.prepareOnDisk(ctx, v, prep)
 	return t.finishPrepare(ctx, v, prep, notes, err)
+}
+
+// admittedEarlierInRun reports whether the journal shows that the release was valid when the run in v began. Such a
+// release need not be admitted again.
+func (t *Turn) admittedEarlierInRun(v *decide.View) bool {
+	saved := t.journal()
+	return saved.Run == v.Run.ID && saved.Admitted
 }
 
 // prepareOnDisk records the turn in the journal, and then writes its files. It returns notes for the run's event log.
