@@ -22,13 +22,7 @@ import (
 // those that the functions in more read, such as a certificate. A problem with them would stop both the next binary and
 // a rollback.
 func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() error) {
-	// A key is either its own text or the name of a file. The server may change its working directory later.
-	keySources := slices.Clone(c.Keys)
-	for i, text := range keySources {
-		if _, err := archive.ParsePublicKey(text); err != nil {
-			keySources[i] = Absolute(text)
-		}
-	}
+	keySources := withAbsoluteKeyFiles(c.Keys)
 
 	check := &startupCheck{
 		config:      c,
@@ -42,6 +36,18 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 		atStart:     startup.Get().Privileges,
 	}
 	u.Restart.Check = check.run
+}
+
+// withAbsoluteKeyFiles returns a copy of sources, each of which is the text of a key or the name of a key file. The
+// names are made absolute, because the server may change its working directory later.
+func withAbsoluteKeyFiles(sources []string) []string {
+	absolute := slices.Clone(sources)
+	for i, text := range absolute {
+		if _, err := archive.ParsePublicKey(text); err != nil {
+			absolute[i] = Absolute(text)
+		}
+	}
+	return absolute
 }
 
 // A startupCheck tests whether the next start of this server could read its files.
@@ -71,30 +77,14 @@ func (s *startupCheck) run(ctx context.Context, path string) error {
 
 // rereadFiles returns the first failure that would stop the next start of the binary at path.
 func (s *startupCheck) rereadFiles(ctx context.Context, path string) error {
-	// An error in one of the library's own files stops the next start, unless that start regains the permission for the
-	// file, or can do without it.
-	stopsStart := func(err error) bool {
-		return err != nil && !s.regainsPermission(err) && !s.dispensable(ctx, path, err)
+	if err := s.rereadKeys(ctx, path); err != nil {
+		return err
 	}
-
-	// Read the keys. Key files that do not exist are reported separately, because the next start may tolerate that.
-	keys, notExistErr, readErr := s.config.keys(s.keySources)
-	var missingKeyErr error
-	if notExistErr != nil && !s.toleratesMissingKey(ctx, path, keys) {
-		missingKeyErr = fmt.Errorf("%w; put a trusted public key in that file", notExistErr)
-	}
-	if stopsStart(readErr) {
-		return readErr
-	}
-	if stopsStart(missingKeyErr) {
-		return missingKeyErr
-	}
-
-	if err := s.config.makeDir(s.dir); stopsStart(err) {
+	if err := s.config.makeDir(s.dir); s.stopsNextStart(ctx, path, err) {
 		return err
 	}
 	if s.ownArchives {
-		if _, err := archive.OpenDir(filepath.Join(s.dir, archivesName)); stopsStart(err) {
+		if _, err := archive.OpenDir(filepath.Join(s.dir, archivesName)); s.stopsNextStart(ctx, path, err) {
 			return err
 		}
 	}
@@ -106,6 +96,30 @@ func (s *startupCheck) rereadFiles(ctx context.Context, path string) error {
 		}
 	}
 	return nil
+}
+
+// rereadKeys returns a failure to read the trusted keys, if it would stop the next start of the binary at path.
+func (s *startupCheck) rereadKeys(ctx context.Context, path string) error {
+	// Key files that do not exist are reported separately, because the next start may tolerate that.
+	keys, notExistErr, readErr := s.config.keys(s.keySources)
+	var missingKeyErr error
+	if notExistErr != nil && !s.toleratesMissingKey(ctx, path, keys) {
+		missingKeyErr = fmt.Errorf("%w; put a trusted public key in that file", notExistErr)
+	}
+
+	if s.stopsNextStart(ctx, path, readErr) {
+		return readErr
+	}
+	if s.stopsNextStart(ctx, path, missingKeyErr) {
+		return missingKeyErr
+	}
+	return nil
+}
+
+// stopsNextStart reports whether err, the result of accessing one of the library's own files, would stop the next start
+// of the binary at path. An error does, unless that start regains the permission for the file, or can do without it.
+func (s *startupCheck) stopsNextStart(ctx context.Context, path string, err error) bool {
+	return err != nil && !s.regainsPermission(err) && !s.dispensable(ctx, path, err)
 }
 
 // toleratesMissingKey reports whether the next start of the binary at path succeeds although a key file was removed,

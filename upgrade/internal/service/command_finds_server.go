@@ -121,19 +121,7 @@ func (c *Config) noServer(dir string, err error) error {
 // nearbyServerDirs returns upgrade directories in which a server responds. It searches only the usual names, below dir
 // and below the entries of the working directory.
 func (c *Config) nearbyServerDirs(dir string) (found []string) {
-	var parents []string
-	if entries, err := os.ReadDir("."); err == nil {
-		for _, entry := range entries[:min(len(entries), 100)] {
-			parents = append(parents, entry.Name())
-		}
-	}
-	workDir, err := filepath.Abs(".")
-	alreadyListed := err == nil && filepath.Dir(dir) == workDir
-	if !alreadyListed {
-		parents = append(parents, dir)
-	}
-
-	for _, parent := range parents {
+	for _, parent := range nearbyParentDirs(dir) {
 		for _, name := range []string{"upgrades", c.Product + "-upgrades"} {
 			candidate := filepath.Join(parent, name)
 			if !slices.Contains(found, candidate) && serverListens(filepath.Join(candidate, socketName)) {
@@ -142,6 +130,21 @@ func (c *Config) nearbyServerDirs(dir string) (found []string) {
 		}
 	}
 	return found
+}
+
+// nearbyParentDirs returns the first entries of the working directory, and dir unless it is directly in that directory.
+func nearbyParentDirs(dir string) (parents []string) {
+	if entries, err := os.ReadDir("."); err == nil {
+		for _, entry := range entries[:min(len(entries), 100)] {
+			parents = append(parents, entry.Name())
+		}
+	}
+
+	workDir, err := filepath.Abs(".")
+	if err == nil && filepath.Dir(dir) == workDir {
+		return parents
+	}
+	return append(parents, dir)
 }
 
 // serverListens reports whether path is a socket that takes a connection within a second.

@@ -137,9 +137,20 @@ func (s *Service) engineConfig(c *Config, url, dir string) (upgrade.Config, erro
 		engine.Restart = c.Sockets.Exec()
 	}
 
-	// Whatever the method, the sockets measure the traffic and drain the clients by default.
+	s.defaultToSockets(c, &engine)
+
+	if s.data != nil {
+		s.data.Attach(&engine)
+	}
+	return engine, nil
+}
+
+// defaultToSockets makes c.Sockets measure the traffic and drain the clients, whatever the restart method is, unless
+// engine has its own means for that.
+func (s *Service) defaultToSockets(c *Config, engine *upgrade.Config) {
 	engine.Restart.Traffic = cmp.Or(engine.Restart.Traffic, c.Sockets.Exec().Traffic)
 	s.meter.Store(engine.Restart.Traffic) // the application may have set Sockets without Boot
+
 	if engine.Restart.Control == nil && !engine.Restart.Overlaps {
 		engine.Restart.Control = c.control()
 	}
@@ -147,11 +158,6 @@ func (s *Service) engineConfig(c *Config, url, dir string) (upgrade.Config, erro
 		engine.Drain = c.Sockets.Drain
 		c.control().DeclarePlainDrain()
 	}
-
-	if s.data != nil {
-		s.data.Attach(&engine)
-	}
-	return engine, nil
 }
 
 // handOver sets u.Restart to a hand-over, which passes the sockets to a new process while the old one finishes its

@@ -39,6 +39,12 @@ func (r *restarts) track(c *upgrade.Config) {
 		}
 	}
 
+	r.trackRestartMethod(c)
+}
+
+// trackRestartMethod wraps the Restart hook of c, so that r counts a restart as in progress from the call on, unless it
+// fails and this process can keep serving.
+func (r *restarts) trackRestartMethod(c *upgrade.Config) {
 	start := c.Restart.Restart
 	isHandOver := c.Restart.Overlaps
 	c.Restart.Restart = func(ctx context.Context, path string) error {

@@ -150,7 +150,15 @@ func (r *running) wrapHooks(engine *upgrade.Config) {
 	r.restarts.stopServers = r.app.StopServers
 	r.restarts.track(engine)
 
-	// Note the end of the trial, for OnTrial.
+	r.noteAcceptanceOnConfirm(engine)
+
+	r.warmUp.sockets = c.control()
+	r.warmUp.accept = sync.OnceFunc(r.accept)
+	r.warmUp.attach(engine)
+}
+
+// noteAcceptanceOnConfirm wraps the Confirm hook of engine, so that OnTrial learns of the end of the trial.
+func (r *running) noteAcceptanceOnConfirm(engine *upgrade.Config) {
 	confirm := engine.Restart.Confirm
 	engine.Restart.Confirm = func() {
 		r.accepted.Store(true)
@@ -158,10 +166,6 @@ func (r *running) wrapHooks(engine *upgrade.Config) {
 			confirm()
 		}
 	}
-
-	r.warmUp.sockets = c.control()
-	r.warmUp.accept = sync.OnceFunc(r.accept)
-	r.warmUp.attach(engine)
 }
 
 // openCommandSocket sets r.commands, and listens on that socket.
@@ -235,17 +239,7 @@ func (r *running) serve(shutdownRequest context.Context) error {
 	}
 	awaitLoadBalancer()
 
-	// The end is intended if it was requested, or if the application has shut one of its servers down (errShutDown).
-	// Any other cause is reported as an error.
-	var errs []error
-	cause := context.Cause(ctx)
-	intentional := shutdownRequest.Err() != nil || cause == errShutDown
-	if !intentional {
-		errs = append(errs, cause)
-	} else if !r.OnTrial(r.c) {
-		// Mark the shutdown as intended, so that a bake time does not count it as a crash.
-		r.c.Started.AskedToEnd()
-	}
+	errs := []error{r.noteWhyServingEnded(shutdownRequest, context.Cause(ctx))}
 
 	// Shut the application's servers down, and the command socket last.
 	shutdownCtx, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
@@ -256,6 +250,20 @@ func (r *running) serve(shutdownRequest context.Context) error {
 		errs = append(errs, r.c.ShutdownHTTP(shutdownCtx, r.commands.Server))
 	}
 	return errors.Join(errs...)
+}
+
+// noteWhyServingEnded returns cause, the reason why serving has ended, unless the end is intended: it was requested, or
+// the application has shut one of its servers down. An intended end after the trial is recorded, so that a bake time
+// does not count it as a crash.
+func (r *running) noteWhyServingEnded(shutdownRequest context.Context, cause error) error {
+	intended := shutdownRequest.Err() != nil || cause == errShutDown
+	if !intended {
+		return cause
+	}
+	if !r.OnTrial(r.c) {
+		r.c.Started.AskedToEnd()
+	}
+	return nil
 }
 
 // awaitOldProcesses waits at shutdown for earlier server processes that are still finishing their work after a

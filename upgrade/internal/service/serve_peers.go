@@ -153,16 +153,20 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 		return undo, nil
 	}
 
-	// Pause the port before Stop or the restart, whichever comes first.
+	callBeforeStopOrRestart(u, pauseIfAccepting)
+}
+
+// callBeforeStopOrRestart wraps the Stop and Restart hooks of u, so that each first calls before.
+func callBeforeStopOrRestart(u *upgrade.Config, before func()) {
 	if stop := u.Stop; stop != nil {
 		u.Stop = func(ctx context.Context) error {
-			pauseIfAccepting()
+			before()
 			return stop(ctx)
 		}
 	}
 	restart := u.Restart.Restart
 	u.Restart.Restart = func(ctx context.Context, path string) error {
-		pauseIfAccepting()
+		before()
 		return restart(ctx, path)
 	}
 }

@@ -62,20 +62,27 @@ func (w *warmUp) begin(ctx context.Context, hasHook bool, healthy func(context.C
 
 	// The warm-up ends when this process connects to itself, the old process cannot serve, or the hook passes.
 	go w.watchConnections(warmingUp)
-	go func() {
-		select {
-		case <-mustAccept:
-			w.finish()
-		case <-warmingUp.Done():
-		}
-	}()
-	go func() {
-		tick := time.Tick(warmUpInterval)
-		for warmingUp.Err() == nil {
-			_ = healthy(warmingUp) // the hook's wrapper, callReady, ends the warm-up if the hook passes
-			<-tick
-		}
-	}()
+	go w.finishWhenClosed(warmingUp, mustAccept)
+	go pollDuringWarmUp(warmingUp, healthy)
+}
+
+// finishWhenClosed ends the warm-up once mustAccept is closed. It returns early if warmingUp is done.
+func (w *warmUp) finishWhenClosed(warmingUp context.Context, mustAccept <-chan struct{}) {
+	select {
+	case <-mustAccept:
+		w.finish()
+	case <-warmingUp.Done():
+	}
+}
+
+// pollDuringWarmUp calls healthy repeatedly until warmingUp is done. The result is not needed: healthy calls the Ready
+// hook, whose wrapper, callReady, ends the warm-up if the hook passes.
+func pollDuringWarmUp(warmingUp context.Context, healthy func(context.Context) error) {
+	tick := time.Tick(warmUpInterval)
+	for warmingUp.Err() == nil {
+		_ = healthy(warmingUp)
+		<-tick
+	}
 }
 
 // inProgress reports whether clients are being left to the old process.

@@ -104,12 +104,16 @@ func (t *Turn) reportProgress(v *decide.View, report *tracking.Report) {
 		report.NoWayBack = v.Boot
 	}
 
-	// Do not report passed checks during a trial: the coordinator could grant a turn while this member may still
-	// roll back.
-	passedChecks := report.Checked != nil && report.Checked.Text == ""
-	if passedChecks && v.Local.OnTrial && v.Withholds(report.Checked.Run) {
+	if withholdsPassedChecks(v, report.Checked) {
 		report.Checked = nil
 	}
+}
+
+// withholdsPassedChecks reports whether checks, which may be nil, have passed, but must stay out of the local member's
+// report during its trial. The coordinator could otherwise grant a turn while the member may still roll back.
+func withholdsPassedChecks(v *decide.View, checks *tracking.Checked) bool {
+	passed := checks != nil && checks.Text == ""
+	return passed && v.Local.OnTrial && v.Withholds(checks.Run)
 }
 
 // reportKeptBinaries lists in report the versions that this member keeps for a rollback. If the report shows that the
@@ -154,13 +158,19 @@ func (t *Turn) recordCheckedBinary(v *decide.View, oldReport tracking.Report) {
 		return // the checks have not run yet
 	}
 
-	passed := ownResult != nil && ownResult.Text == "" // Text describes a failed check
+	admitted := provesReleaseValid(ownResult, v.Local.Digest)
 	err := t.editJournal(func(j *journal.Journal) {
 		*j = j.ForRun(v.Run.ID, archive.Digest(checkedBinary))
-		// Passed checks show that the release was valid here, unless the member already runs it.
-		j.Admitted = passed && ownResult.Target != v.Local.Digest
+		j.Admitted = admitted
 	})
 	if err != nil { // the turn can proceed without the entry
 		t.Log.Warn("cannot record the running binary in the journal", "error", err)
 	}
+}
+
+// provesReleaseValid reports whether checks, which may be nil, show that the release was valid on this machine. Passed
+// checks do, unless the release is the binary with the digest runningDigest, which already runs.
+func provesReleaseValid(checks *tracking.Checked, runningDigest string) bool {
+	passed := checks != nil && checks.Text == "" // Text describes a failed check
+	return passed && checks.Target != runningDigest
 }

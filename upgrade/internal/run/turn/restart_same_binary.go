@@ -28,15 +28,7 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 		return nil
 	}
 
-	endWait := func() {}
-	if t.c.App.Restart.Overlaps {
-		endWait = t.announceWait()
-	}
-	t.Life.Idle()          // the control loop is not overdue, however long the restart takes
-	t.Started.ExpectExit() // the exit of this process is no crash
-	t.watchRestart(ctx)    // may start a watchdog
-	err := t.exec(standby)
-	endWait()
+	err := t.runRestartMethod(ctx, standby)
 
 	// The restart method has succeeded, or the server is shutting down anyway.
 	if err == nil || ctx.Err() != nil {
@@ -59,4 +51,20 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 	}
 	err = errors.Join(err, t.Started.StartOver())
 	return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w", err)}
+}
+
+// runRestartMethod announces that this process is about to restart with the binary at its path, and calls the restart
+// method. In a hand-over, canceling standby gives up waiting for the new process.
+func (t *Turn) runRestartMethod(ctx, standby context.Context) error {
+	endWait := func() {}
+	if t.c.App.Restart.Overlaps {
+		endWait = t.announceWait()
+	}
+	t.Life.Idle()          // the control loop is not overdue, however long the restart takes
+	t.Started.ExpectExit() // the exit of this process is no crash
+	t.watchRestart(ctx)    // may start a watchdog
+
+	err := t.exec(standby)
+	endWait()
+	return err
 }

@@ -54,24 +54,32 @@ func NewTrial(p Parts, c TrialConfig) *Trial { return &Trial{Parts: p, c: c} }
 // contact with the cluster to package guard, which decides on automatic rollbacks. Any other binary has nothing to
 // prove, so RecordRead releases any old process that stands by for it.
 func (t *Trial) RecordRead() {
-	trial := t.Started.Trial
 	isNewBinary := t.Started.UpgradedFrom != ""
 	if !isNewBinary {
-		select {
-		case <-trial.Over: // an earlier call has finished it
-		default:
-			if t.Started.Observed() {
-				t.finish(watchdogStays)
-			} else {
-				t.finish(watchdogStops)
-			}
-		}
+		t.finishUnneededTrial()
 		return
 	}
 
+	trial := t.Started.Trial
 	trial.Reached(time.Now())
 	if err := trial.Failure(); err != nil {
 		t.Log.Error("automatic rollback failed", "error", err)
+	}
+}
+
+// finishUnneededTrial ends the trial of a binary that is not newly installed, unless an earlier call has ended it. The
+// watchdog stays only if the binary is being observed.
+func (t *Trial) finishUnneededTrial() {
+	select {
+	case <-t.Started.Trial.Over:
+		return
+	default:
+	}
+
+	if t.Started.Observed() {
+		t.finish(watchdogStays)
+	} else {
+		t.finish(watchdogStops)
 	}
 }
 
@@ -188,11 +196,15 @@ func (t *Trial) checkRejoin(ctx context.Context, v *decide.View,
 		return reasons.JournalNotWritable, problem, nil
 	}
 
-	// The new binary must be ready, unless the run waived readiness and the old binary was not ready either. Older
-	// library versions do not set WasReady.
+	return t.checkHealth(ctx, healthCriteria{inCluster: true, mustBeReady: t.turnRequiresReadiness(v)})
+}
+
+// turnRequiresReadiness reports whether the new binary must be ready to pass the trial in its turn. It must, unless the
+// run has waived readiness and the old binary was not ready either.
+func (t *Trial) turnRequiresReadiness(v *decide.View) bool {
 	saved := t.journal()
-	wasReady := saved.Run == v.Run.ID && saved.WasReady
-	return t.checkHealth(ctx, healthCriteria{inCluster: true, mustBeReady: wasReady || !health.Waives(v.Run)})
+	wasReady := saved.Run == v.Run.ID && saved.WasReady // older library versions do not set WasReady
+	return wasReady || !health.Waives(v.Run)
 }
 
 // observeSoaking notes that the binary is healthy in its turn own, and adds to rejoin whether it is "soaking": it must

@@ -44,14 +44,8 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, inCluster bool) (d
 	}
 	t.Started.Trial.Judged(time.Now(), problem)
 
-	// Without saved rules there is no automatic rollback, but the trial still has to end. It then gets the shortest
-	// timeout, which is that of a server that starts instantly.
-	rules := journal.Guard{Confirm: t.c.Limits.confirmTimeout(time.Nanosecond), MinHealthy: t.c.Limits.MinHealthy}
-	if saved.Guard != nil {
-		rules = *saved.Guard
-	}
-
 	// Passed: healthy for MinHealthy. Stays: it has not passed by its deadline, but cannot be rolled back.
+	rules := t.savedOrShortestRules(&saved)
 	state := decide.Trial{RollbackAt: t.deadline()}
 	state.Passed, state.Stays = t.Started.Standing(rules)
 
@@ -62,6 +56,15 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, inCluster bool) (d
 		state.Passed = analyzedUntil.IsZero()
 	}
 	return state, nil
+}
+
+// savedOrShortestRules returns the rules of the trial from the journal saved. Without any, there is no automatic
+// rollback, but the trial still has to end. It then gets the shortest timeout: that of a server that starts instantly.
+func (t *Trial) savedOrShortestRules(saved *journal.Journal) journal.Guard {
+	if saved.Guard != nil {
+		return *saved.Guard
+	}
+	return journal.Guard{Confirm: t.c.Limits.confirmTimeout(time.Nanosecond), MinHealthy: t.c.Limits.MinHealthy}
 }
 
 // mustBeReady reports whether a binary that is on trial without a turn must pass the Ready hook. saved is its journal.

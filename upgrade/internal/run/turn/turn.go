@@ -76,13 +76,8 @@ func (t *Turn) Observe(v *decide.View) {
 		local.Rebuilt = target.OldVersion == local.Version && target.New == running
 	}
 
-	// Failures in the journal count only for their own run.
-	if saved.Run == run.ID {
-		local.RollbackReason = saved.PutBack
-		local.InstalledManually = t.Binaries.InstalledManually(saved, running, ownTurn)
-		if saved.Trouble != journal.ManualInstall { // that text is stored while nothing is wrong
-			local.RestartError = saved.Trouble
-		}
+	if saved.Run == run.ID { // failures count only for their own run
+		t.observeJournalFailures(local, saved, ownTurn)
 	}
 
 	t.mu.Lock()
@@ -93,6 +88,16 @@ func (t *Turn) Observe(v *decide.View) {
 	local.NeedsCleanup = !t.cleanedUp || t.request.drained || hasOpenTurn(&saved, running)
 	t.observeRequest(local, run.ID, ownTurn)
 	t.transfer.observe(local)
+}
+
+// observeJournalFailures copies to local what the journal saved knows of a failure in ownTurn, which may be nil: a
+// local rollback, a manually installed binary, or a failed restart.
+func (t *Turn) observeJournalFailures(local *decide.Local, saved journal.Journal, ownTurn *tracking.Turn) {
+	local.RollbackReason = saved.PutBack
+	local.InstalledManually = t.Binaries.InstalledManually(saved, archive.Digest(local.Digest), ownTurn)
+	if saved.Trouble != journal.ManualInstall { // that text is stored while nothing is wrong
+		local.RestartError = saved.Trouble
+	}
 }
 
 // hasOpenTurn reports whether the journal saved has a turn that was begun, and that is not the trial of the running

@@ -81,25 +81,32 @@ func (v *View) updateOwnAlarm() Step {
 	}
 
 	// The alarm stops holding the run when it ends, or when the release is no worse than the one that it replaces.
-	// Evidence.LastGood shows the latter: the release is degraded only in comparison with an even earlier version.
 	ended := previous.Alarm != "" && updated.Alarm == ""
-	noWorseThanBefore := updated.Evidence != nil && updated.Evidence.LastGood != ""
-	resumes := v.pausedForAlarm() && (ended || noWorseThanBefore)
+	resumes := v.pausedForAlarm() && (ended || isOnlyWorseThanLastGood(updated.Evidence))
 
-	// Held is set when the alarm pauses the run, and counts as "overruled by an operator" once the run is not paused.
-	// So clear it on a run that is still paused, or lifting that pause would look like an operator's decision.
 	if ended || resumes {
-		updated.Held = previous.Held && run.Wish != tracking.Pause
+		updated.Held = operatorLiftedAlarmPause(previous, run)
 	}
 	if resumes {
-		run.Wish = tracking.Go
-		run.PausedBy = ""
-		run.PausedAt = time.Time{}
-		run.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
+		v.liftAlarmPause(run)
 	}
 
 	run.Analysis = updated
 	return writeRun(*run)
+}
+
+// operatorLiftedAlarmPause reports whether alarm has paused run (Held), and an operator has since resumed it. Held may
+// stay set only then: on a run that is not paused, it means that the operator has overruled the alarm.
+func operatorLiftedAlarmPause(alarm tracking.RunAnalysis, run *tracking.Run) bool {
+	return alarm.Held && run.Wish != tracking.Pause
+}
+
+// liftAlarmPause resumes run, a draft, in the name of canary analysis.
+func (v *View) liftAlarmPause(run *tracking.Run) {
+	run.Wish = tracking.Go
+	run.PausedBy = ""
+	run.PausedAt = time.Time{}
+	run.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
 }
 
 // ofCrashes reports whether crashes are the evidence for the alarm a.
@@ -120,11 +127,9 @@ func (v *View) nextAlarm(
 	firstAlarm := previous.Alarm == "" && count.warrantsAlarm()
 	anotherAlarm := overruled && hasNewFinding
 	if firstAlarm || anotherAlarm {
-		// A finding from an older library version has no key (MainFinding), and stays accepted only during its run.
-		acceptanceLapsed := runOver && MainFinding(count.first) == ""
-
 		// Held keeps the alarm from pausing the run again. It stays set only while all findings are accepted.
-		updated.Held = previous.Held && !hasNewFinding && !acceptanceLapsed
+		lapsed := runOver && acceptedOnlyDuringRun(count.first)
+		updated.Held = previous.Held && !hasNewFinding && !lapsed
 		return v.raiseAlarm(updated, count)
 	}
 
@@ -137,6 +142,12 @@ func (v *View) nextAlarm(
 		return updated, v.draftKeepingWait()
 	}
 	return previous, nil
+}
+
+// acceptedOnlyDuringRun reports whether an operator's acceptance of the finding in evidence lapses when the run ends.
+// That is so for a finding from an older library version, which has no key by which to recognize it later.
+func acceptedOnlyDuringRun(evidence *tracking.Analysis) bool {
+	return MainFinding(evidence) == ""
 }
 
 // refreshAnalysis updates the degraded members and the evidence in state, and reports whether either has changed. count
@@ -208,7 +219,12 @@ func newerEvidence(shown, candidate *tracking.Analysis, verdict verdicts, alarmC
 		}
 	}
 
-	// Otherwise follow the verdict of the member that is shown.
+	return newerVerdictOfShownMember(shown, verdict, alarmContinues)
+}
+
+// newerVerdictOfShownMember returns the latest result of the member whose result operators see now (shown), if it
+// should replace that one. Otherwise it returns nil.
+func newerVerdictOfShownMember(shown *tracking.Analysis, verdict verdicts, alarmContinues bool) *tracking.Analysis {
 	latest := verdict(shown.Member)
 	if latest == nil || !supersedes(latest.Verdict, shown.Verdict) {
 		return nil

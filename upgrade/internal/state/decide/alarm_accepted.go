@@ -95,26 +95,39 @@ func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_
 		return all, false
 	}
 
-	// First count only the new findings that can hold the run: those on members that do worse than with their previous
-	// binary. Such a result has no LastGood, which marks one that is worse only than the last good version.
+	// Prefer the new findings that can hold the run.
 	newFindings := verdict.where(func(a *tracking.Analysis) bool { return isNew(accepted, a) })
-	worseThanPrevious := newFindings.where(func(a *tracking.Analysis) bool { return a.LastGood == "" })
-	if count := v.countVerdicts(worseThanPrevious); count.warrantsAlarm() {
+	if count := v.countVerdicts(newFindings.where(isWorseThanPrevious)); count.warrantsAlarm() {
 		return count, true
 	}
 
-	// Those are too few to hold the run, so count all new findings. The evidence must then be a result that holds no
-	// run.
+	// Those are too few to hold the run, so the evidence must be a result that holds no run.
 	if count := v.countVerdicts(newFindings); count.warrantsAlarm() {
-		onlyWorseThanLastGood := newFindings.where(func(a *tracking.Analysis) bool { return a.LastGood != "" })
-		count.first = v.countVerdicts(onlyWorseThanLastGood).first
+		count.first = v.countVerdicts(newFindings.where(isOnlyWorseThanLastGood)).first
 		return count, true
 	}
 
-	// The new findings affect too few members. None of them may become the evidence, or it would count as accepted.
-	onlyAccepted := verdict.where(func(a *tracking.Analysis) bool { return !isNew(accepted, a) })
-	all.first = v.countVerdicts(onlyAccepted).first
+	all.first = v.acceptedEvidence(accepted, verdict)
 	return all, false
+}
+
+// acceptedEvidence picks the evidence for an alarm among the findings that an operator has accepted. A new finding that
+// affects too few members must not become the evidence, or it would count as accepted too.
+func (v *View) acceptedEvidence(accepted tracking.RunAnalysis, verdict verdicts) *tracking.Analysis {
+	onlyAccepted := verdict.where(func(a *tracking.Analysis) bool { return !isNew(accepted, a) })
+	return v.countVerdicts(onlyAccepted).first
+}
+
+// isWorseThanPrevious reports whether the finding in result comes from a comparison with the member's previous binary.
+// Only such a finding can hold a run.
+func isWorseThanPrevious(result *tracking.Analysis) bool {
+	return result.LastGood == ""
+}
+
+// isOnlyWorseThanLastGood reports whether result, which may be nil, is degraded only in comparison with the last good
+// version. The release is then no worse than the one that it replaces, and a dependency may be at fault.
+func isOnlyWorseThanLastGood(result *tracking.Analysis) bool {
+	return result != nil && result.LastGood != ""
 }
 
 // The ranks of a member's canary results, least significant first.

@@ -65,26 +65,30 @@ func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount
 		return false
 	}
 
-	// An alarm about a leader recovers only when the local member, which leads now, has passed as the leader.
-	if evidence.Leader {
-		local := verdictOf(v.Self)
-		passedAsLeader := local != nil && local.Leader && local.Verdict == tracking.VerdictPassed
-		if !passedAsLeader {
-			return false
-		}
+	// An alarm about a leader recovers only through the result of the local member, which leads now.
+	if evidence.Leader && !showsPassAsLeader(verdictOf(v.Self)) {
+		return false
 	}
 
-	onceDegraded := alarm.Degraded
-	if len(onceDegraded) == 0 { // an older library version raised the alarm
-		onceDegraded = []string{evidence.Member}
-	}
-
-	// A member that was degraded during the alarm may have lost its verdict since, and is then missing from count. So
-	// both kinds of alarm also look at those members.
+	onceDegraded := degradedDuringAlarm(alarm)
 	if ofCrashes(alarm) {
 		return v.crashesAreOver(evidence, onceDegraded, verdictOf) && !count.warrantsAlarm()
 	}
 	return !count.warrantsAlarmWithLost(onceDegraded, verdictOf)
+}
+
+// showsPassAsLeader reports whether result, which may be nil, is that of a member that has passed as the leader.
+func showsPassAsLeader(result *tracking.Analysis) bool {
+	return result != nil && result.Leader && result.Verdict == tracking.VerdictPassed
+}
+
+// degradedDuringAlarm returns the members that were degraded at any time during alarm, which must have evidence. They
+// may have lost their verdicts since, so the current verdicts alone cannot show a recovery.
+func degradedDuringAlarm(alarm tracking.RunAnalysis) []string {
+	if len(alarm.Degraded) == 0 { // an older library version raised the alarm
+		return []string{alarm.Evidence.Member}
+	}
+	return alarm.Degraded
 }
 
 // lostVerdict reports whether a member has lost its verdict or has rolled back, so that a verdictCount omits it.

@@ -82,7 +82,11 @@ func (v *View) WithDueAlarms() *View {
 // the reports of the members that were asked. It needs the reports of the record.
 func (v *View) Alarms(answers map[string]api.PeerReport) []api.Alarm {
 	v = v.WithDueAlarms()
+	return append(v.alarmsOfReleasesInUse(), v.alarmsOfMembers(answers)...)
+}
 
+// alarmsOfReleasesInUse returns the canary alarms of the releases that are in use, or are being installed.
+func (v *View) alarmsOfReleasesInUse() []api.Alarm {
 	var alarms []api.Alarm
 	for _, alarm := range RunAlarms(&v.Run) {
 		beingInstalled := v.Run.Status == tracking.Working && alarm.Version == v.RunVersion()
@@ -98,7 +102,12 @@ func (v *View) Alarms(answers map[string]api.PeerReport) []api.Alarm {
 		}
 		alarms = append(alarms, alarm)
 	}
+	return alarms
+}
 
+// alarmsOfMembers returns the members' own alarms. answers holds the reports of the members that were asked.
+func (v *View) alarmsOfMembers(answers map[string]api.PeerReport) []api.Alarm {
+	var alarms []api.Alarm
 	for _, member := range v.Members {
 		id := string(member.ID)
 		report, asked := answers[id]

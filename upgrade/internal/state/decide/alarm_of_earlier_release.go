@@ -89,11 +89,15 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 		return
 	}
 
-	// Otherwise the alarm joins the list of earlier alarms. It displaces one for the same version, or the oldest one if
-	// the list is full.
-	ending.Held = v.alarmOverruled() // in that list, Held means overruled
-	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(ending) }
-	others := slices.DeleteFunc(slices.Clone(next.Alarms), sameVersion)
+	ending.Held = v.alarmOverruled() // in the list of earlier alarms, Held means overruled
+	next.Alarms = appendEarlierAlarm(next.Alarms, ending)
+}
+
+// appendEarlierAlarm returns a copy of earlier, the alarms from earlier runs, with alarm added. It displaces an alarm
+// for the same version, or the oldest one if the list is full.
+func appendEarlierAlarm(earlier []tracking.RunAnalysis, alarm tracking.RunAnalysis) []tracking.RunAnalysis {
+	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(alarm) }
+	others := slices.DeleteFunc(slices.Clone(earlier), sameVersion)
 	excess := max(0, len(others)+1-maxEarlierAlarms)
-	next.Alarms = append(others[excess:], ending)
+	return append(others[excess:], alarm)
 }

@@ -51,19 +51,19 @@ func (v *View) alarmHolds() bool {
 		return false
 	}
 
-	// The alarm does not hold if the release is degraded only in comparison with the last good version. It is then no
-	// worse than the release that it replaces, and a dependency may be at fault.
-	if state.Evidence != nil && state.Evidence.LastGood != "" {
+	if isOnlyWorseThanLastGood(state.Evidence) {
 		return false
 	}
-
-	// Crashes hold a run only if they affect a quarter of the upgraded members, or if so many members have crashed that
-	// the list is full, and their number is unknown.
 	if ofCrashes(state) {
-		crashed := len(state.Degraded)
-		return crashed == maxListed || limits.AlarmOneIn*crashed >= v.countUpgraded(v.Members)
+		return v.crashesHoldRun(len(state.Degraded))
 	}
 	return true
+}
+
+// crashesHoldRun reports whether an alarm that lists the given number of crashed members holds the run. They must be a
+// quarter of the upgraded members, or fill the alarm's list, in which case their true number is unknown.
+func (v *View) crashesHoldRun(crashed int) bool {
+	return crashed == maxListed || limits.AlarmOneIn*crashed >= v.countUpgraded(v.Members)
 }
 
 // alarmOverruled reports whether an operator has resumed the run in spite of a canary alarm: the alarm has paused the

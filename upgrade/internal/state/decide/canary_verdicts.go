@@ -219,16 +219,7 @@ func restsOnRequests(result *tracking.Analysis) bool {
 // It moves a follower with client traffic to the front of due, the members that await a turn, and sets extends. If no
 // canary is needed or available, it returns due unchanged.
 func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
-	wave := v.wave()
-	inFirstWave := v.InWaves() && wave.Number == 1
-	waveOver := wave.Ended >= wave.Size && len(v.Run.Turns) == 0
-	if !inFirstWave || !waveOver {
-		return due, false
-	}
-
-	// A release that reports no analysis at all cannot be judged, and does not extend the wave.
-	canBeJudged := AnalyzesCanaries(&v.Run) && v.Run.Analyzed().Evidence != nil
-	if !canBeJudged || v.judgedByClients() {
+	if !v.firstWaveEndsUntested() {
 		return due, false
 	}
 
@@ -238,6 +229,20 @@ func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
 		}
 	}
 	return due, false
+}
+
+// firstWaveEndsUntested reports whether the first wave is over, and canary analysis has yet to judge the release on
+// client requests. It is false for a release that reports no analysis at all, which no further canary could judge.
+func (v *View) firstWaveEndsUntested() bool {
+	wave := v.wave()
+	inFirstWave := v.InWaves() && wave.Number == 1
+	waveOver := wave.Ended >= wave.Size && len(v.Run.Turns) == 0
+	if !inFirstWave || !waveOver {
+		return false
+	}
+
+	canBeJudged := AnalyzesCanaries(&v.Run) && v.Run.Analyzed().Evidence != nil
+	return canBeJudged && !v.judgedByClients()
 }
 
 // noteVerdict records the local member's failed canary verdict in run, if that verdict caused the member's rollback.

@@ -67,20 +67,24 @@ func (v *View) Witnesses(step Step) (members []cluster.Member, transfer bool) {
 		return nil, false
 	}
 
-	// Ask the members that the step accepts and, if it relies on voters, those without a turn. Only a healthy member
-	// whose library has features.Watch is able to answer.
+	return v.ableWitnesses(&step.Run, accepted, reliesOnVoters), transfer
+}
+
+// ableWitnesses returns the members to ask before a step writes next as the run: those in accepted and, if the step
+// relies on voters, the voters without a turn. Only a healthy member whose library has features.Watch can answer.
+func (v *View) ableWitnesses(next *tracking.Run, accepted []string, reliesOnVoters bool) (members []cluster.Member) {
 	for _, member := range v.Members {
 		id := string(member.ID)
 		if id == v.Self || !member.Healthy {
 			continue
 		}
-		reliedOn := reliesOnVoters && member.Voter && step.Run.Turn(id) == nil
+		reliedOn := reliesOnVoters && member.Voter && next.Turn(id) == nil
 		isWitness := reliedOn || slices.Contains(accepted, id)
 		if isWitness && v.Supports(id, features.Watch) {
 			members = append(members, member)
 		}
 	}
-	return members, transfer
+	return members
 }
 
 // namesNewSuccessor reports whether turn, as a step would write it, names a new member to receive the leadership.
@@ -130,19 +134,7 @@ func (v *View) ReliedOn(step Step) (members []cluster.Member) {
 		return nil
 	}
 
-	takesVoterDown := slices.ContainsFunc(step.Run.Turns, func(turn tracking.Turn) bool {
-		if turn.State != tracking.Granted && turn.State != tracking.Restarting {
-			return false
-		}
-		if beforeStep := v.Run.Turn(turn.Member); beforeStep != nil && beforeStep.State == turn.State {
-			return false // the turn has passed its gate in an earlier step
-		}
-
-		// A member that does not hold the quorum counts only in a small cluster. One that needs no quorum may have
-		// hundreds of voters, which are too many to ask at every step.
-		return v.holdsQuorum(turn.Member) || len(v.Members) <= LargeCluster
-	})
-	if !takesVoterDown {
+	if !slices.ContainsFunc(step.Run.Turns, v.newlyReliesOnVoters) {
 		return nil
 	}
 
@@ -155,6 +147,20 @@ func (v *View) ReliedOn(step Step) (members []cluster.Member) {
 		}
 	}
 	return members
+}
+
+// newlyReliesOnVoters reports whether turn, as a step would write it, is granted or permitted to restart by that step,
+// and needs the other voters to stay up.
+func (v *View) newlyReliesOnVoters(turn tracking.Turn) bool {
+	if turn.State != tracking.Granted && turn.State != tracking.Restarting {
+		return false
+	}
+	if beforeStep := v.Run.Turn(turn.Member); beforeStep != nil && beforeStep.State == turn.State {
+		return false // the turn has passed its gate in an earlier step
+	}
+
+	// A large cluster that needs no quorum may have hundreds of voters, which are too many to ask at every step.
+	return v.holdsQuorum(turn.Member) || len(v.Members) <= LargeCluster
 }
 
 // lagReason returns why a member that looks healthy cannot be relied on, as a phrase to follow its ID, or "" if it can.

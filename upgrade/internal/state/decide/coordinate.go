@@ -109,19 +109,27 @@ func (v *View) coordinateWorking() Step {
 		return step
 	}
 
-	// An older library version may have started this run during a rolling restart or drain. The run waits for that to
-	// end, as long as there is no holder: a drained member that is already permitted to stop.
-	if v.Run.Restart.InProgress() && v.Holder() == "" {
+	if v.runWaitsForRestart() {
 		return Step{}
 	}
+	return v.grantOrAwaitTurns()
+}
 
-	// Grant the next turn. Without active turns, grant may also end the run, or return a time to wait.
+// runWaitsForRestart reports whether the run waits for the end of a rolling restart or drain, during which an older
+// library version may have started it. The run does not wait for a drained member that is already permitted to stop.
+func (v *View) runWaitsForRestart() bool {
+	return v.Run.Restart.InProgress() && v.Holder() == ""
+}
+
+// grantOrAwaitTurns returns the step that grants the next turn if the run allows one, and otherwise waits for the next
+// deadline of the active turns.
+func (v *View) grantOrAwaitTurns() Step {
 	mayGrant := v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == ""
-	if mayGrant && noTurns {
-		return v.grant()
+	if mayGrant && len(v.Run.Turns) == 0 {
+		return v.grant() // may also end the run, or return a time to wait
 	}
 
-	// Active turns can be joined by another if the wave has room. Otherwise, wait for their next deadline.
+	// Active turns can be joined by another if the wave has room.
 	if mayGrant && v.waveCapacity() > 0 {
 		if step := v.grant(); step.Do != ActNothing {
 			return step

@@ -32,8 +32,7 @@ func (v View) coordinateTurn(turn tracking.Turn) Step {
 		return v.handleFailedTurn(turn, turn.Reason, turn.Member+" "+turn.Text)
 	}
 
-	// A turn can be revoked only before its permission to restart.
-	revocable := !isRestarting(turn) && turn.State != tracking.Accepted
+	revocable := !isRestarting(turn) && turn.State != tracking.Accepted // it has no permission to restart yet
 	if revocable && v.hasFatalFailure() {
 		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: another member has failed")
 	}
@@ -46,12 +45,8 @@ func (v View) coordinateTurn(turn tracking.Turn) Step {
 		return v.timeOutTurn(turn)
 	}
 
-	// Save the remaining time for the next coordinator.
 	if spent >= budgetRewrite {
-		run := v.Draft()
-		run.Waiting = v.Run.Waiting
-		run.Turn(turn.Member).Budget -= spent
-		return writeRun(run)
+		return v.saveRemainingBudget(turn.Member, spent)
 	}
 
 	if wait := v.unreachableWait(turn); wait != nil {
@@ -65,6 +60,20 @@ func (v View) coordinateTurn(turn tracking.Turn) Step {
 		}
 	}
 
+	return v.coordinateTurnByState(turn)
+}
+
+// saveRemainingBudget returns the step that deducts spent from the time that is left for the turn of member. The next
+// coordinator then continues the timeout, instead of starting it again.
+func (v *View) saveRemainingBudget(member string, spent time.Duration) Step {
+	run := v.Draft()
+	run.Waiting = v.Run.Waiting
+	run.Turn(member).Budget -= spent
+	return writeRun(run)
+}
+
+// coordinateTurnByState returns the coordinator's step that advances turn, or the zero Step if its member acts next.
+func (v *View) coordinateTurnByState(turn tracking.Turn) Step {
 	switch turn.State {
 	case tracking.Granted:
 		return v.coordinateGranted(turn)

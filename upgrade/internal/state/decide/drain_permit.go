@@ -47,9 +47,7 @@ func (v View) BeginDrain(drain tracking.Restart, follows string) (*tracking.Run,
 		}
 	}
 
-	last := v.Run.Restart
-	justEnded := last != nil && !last.InProgress() && v.Now.Sub(last.Ended).Abs() < afterDrain
-	if justEnded && last.RollbackWaits && !v.Committed() {
+	if v.rollbackPrecedesNextDrain() {
 		return nil, drainPending("", "a rollback was requested, and goes first")
 	}
 
@@ -65,6 +63,14 @@ func (v View) BeginDrain(drain tracking.Restart, follows string) (*tracking.Run,
 		return nil, err
 	}
 	return next, nil
+}
+
+// rollbackPrecedesNextDrain reports whether a rollback was requested during the last drain, which has only just ended.
+// The next drain then waits briefly, so that the rollback can start.
+func (v *View) rollbackPrecedesNextDrain() bool {
+	last := v.Run.Restart
+	justEnded := last != nil && !last.InProgress() && v.Now.Sub(last.Ended).Abs() < afterDrain
+	return justEnded && last.RollbackWaits && !v.Committed()
 }
 
 // failedPredecessor returns a refusal if a new drain must not begin, because the last drain or restart has failed. This
@@ -95,6 +101,15 @@ func (v *View) failedPredecessor(follows string) error {
 		return nil // for a caller that names no predecessor, the failure has expired
 	}
 
+	refusal := refuseDrainAfterFailure(last)
+	if follows == "" {
+		refusal.Message += "; drains are refused for a minute, unless follows is " + last.ID
+	}
+	return refusal
+}
+
+// refuseDrainAfterFailure returns the refusal of a drain that follows last, a failed or cancelled drain or restart.
+func refuseDrainAfterFailure(last *tracking.Restart) *api.Refusal {
 	refusal := &api.Refusal{
 		Kind:    api.Conflict,
 		Reason:  reasons.RestartFailed,
@@ -105,9 +120,6 @@ func (v *View) failedPredecessor(follows string) error {
 	if last.Wish == tracking.Cancel {
 		refusal.Reason = reasons.Cancelled
 		refusal.Remedy = "repeat the drain if it is still wanted"
-	}
-	if follows == "" {
-		refusal.Message += "; drains are refused for a minute, unless follows is " + last.ID
 	}
 	return refusal
 }
@@ -214,6 +226,11 @@ func (v *View) ReserveDrain(member string) (*tracking.Run, error) {
 		return nil, nil // an earlier request has already reserved this member's absence
 	}
 
+	return v.runWithReservedAbsence(), nil
+}
+
+// runWithReservedAbsence returns the run in which the drained member is permitted to stop, without a deadline.
+func (v *View) runWithReservedAbsence() *tracking.Run {
 	step := v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Confirm = noDeadline })
 	step.Run.Restart.Reserved = v.Now
 
@@ -221,7 +238,7 @@ func (v *View) ReserveDrain(member string) (*tracking.Run, error) {
 	reserved := *v
 	reserved.Run = step.Run
 	step.Run.Restart.Waiting = reserved.holderWait()
-	return &step.Run, nil
+	return &step.Run
 }
 
 // drainProgress returns the refusal that says what the drain of member waits for, while that member is in service.

@@ -39,14 +39,9 @@ func (v *View) Drift(id string) (expected string) {
 func (v *View) versionExpectedOn(id, running string) string {
 	run := &v.Run
 
-	// Start from the last version that ran on all members. That version is out of date if a fleet's database has lost a
-	// later rollback: either one that left this version, or one that restored a newer version (BackTo).
-	common := commonVersion(run)
-	if v.rollbackLost(common) || v.precedes(common, v.lostRollback().BackTo) {
-		common = v.latestUsableTarget()
-	}
+	common := v.commonVersionDespiteLostRollback()
 
-	// That version applies to every member if the last run finished or was committed, even if the run was removed.
+	// The common version applies to every member if the last run finished or was committed, even if it was removed.
 	if finished(run) || !run.Committed.IsZero() {
 		return common
 	}
@@ -62,6 +57,16 @@ func (v *View) versionExpectedOn(id, running string) string {
 		return running // an earlier run stopped halfway
 	}
 	return common
+}
+
+// commonVersionDespiteLostRollback returns the last version that ran on all members. The recorded one is out of date if
+// a fleet's database has lost a later rollback, which either left that version or restored a newer one.
+func (v *View) commonVersionDespiteLostRollback() string {
+	recorded := commonVersion(&v.Run)
+	if v.rollbackLost(recorded) || v.precedes(recorded, v.lostRollback().BackTo) {
+		return v.latestUsableTarget()
+	}
+	return recorded
 }
 
 // finished reports whether run completed successfully, even if it has since been removed.

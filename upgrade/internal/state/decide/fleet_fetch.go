@@ -202,9 +202,16 @@ func (v *View) grantFetched(due []string, done, all int) Step {
 		return v.grantAmong(due, 0, done, all)
 	}
 
-	// Members fetch only shortly before their turns, so due just shows who was fastest. To roughly preserve the planned
-	// order, ignore due, and go through the followers in that order.
+	// Members fetch only shortly before their turns, so due just shows who was fastest. Use the planned order instead.
 	followers := slices.DeleteFunc(v.upcoming(), v.isLeader)
+	ready := v.readyInPlannedOrder(followers)
+	notReady := len(followers) - len(ready)
+	return v.grantAmong(ready, notReady, done, all)
+}
+
+// readyInPlannedOrder returns those of followers, which are in their planned order, that have checked the release and
+// may take a turn without departing far from that order.
+func (v *View) readyInPlannedOrder(followers []string) []string {
 	window := v.fetchWindow()
 
 	var ready, fetching []string
@@ -223,9 +230,7 @@ func (v *View) grantFetched(due []string, done, all int) Step {
 			ready = append(ready, id)
 		}
 	}
-
-	notReady := len(followers) - len(ready)
-	return v.grantAmong(ready, notReady, done, all)
+	return ready
 }
 
 // downloads reports whether a member's download of the release has neither succeeded nor failed yet.

@@ -136,35 +136,40 @@ func (v *View) rollbackLost(version string) bool {
 // lostRollback returns the fleet's latest change if it is a rollback that the database has lost, and otherwise the zero
 // Outcome. The next rollback repeats it, rather than going one version further.
 func (v *View) lostRollback() tracking.Outcome {
-	history := v.Run.Fleet.Outcomes
+	rollback, found := rollbackAsLatestChange(v.Run.Fleet.Outcomes)
+	if !found || runSupersedesRollback(&v.Run, rollback) || !v.rollbackLost(rollback.Version) {
+		return tracking.Outcome{}
+	}
+	return rollback
+}
+
+// rollbackAsLatestChange returns the last rollback in history, provided that nothing but its own target was installed
+// since.
+func rollbackAsLatestChange(history []tracking.Outcome) (_ tracking.Outcome, found bool) {
 	i := len(history) - 1
 	for i >= 0 && history[i].BackTo == "" {
 		i--
 	}
 	if i < 0 {
-		return tracking.Outcome{} // nothing was rolled back
+		return tracking.Outcome{}, false // nothing was rolled back
 	}
-	rollback := history[i]
 
-	// The rollback is the latest change only if nothing but its own target was installed since.
+	rollback := history[i]
 	for _, later := range history[i+1:] {
 		if later.Version != rollback.BackTo {
-			return tracking.Outcome{}
+			return tracking.Outcome{}, false
 		}
 	}
+	return rollback, true
+}
 
-	// A finished run supersedes the rollback if it has repeated it, or has ended after it.
-	if run := &v.Run; finished(run) {
-		repeated := run.Kind == tracking.KindRollback && run.Archive.Version == rollback.BackTo
-		if repeated || run.Ended.After(rollback.At) {
-			return tracking.Outcome{}
-		}
+// runSupersedesRollback reports whether run has finished, and has either repeated rollback or ended after it.
+func runSupersedesRollback(run *tracking.Run, rollback tracking.Outcome) bool {
+	if !finished(run) {
+		return false
 	}
-
-	if !v.rollbackLost(rollback.Version) {
-		return tracking.Outcome{}
-	}
-	return rollback
+	repeated := run.Kind == tracking.KindRollback && run.Archive.Version == rollback.BackTo
+	return repeated || run.Ended.After(rollback.At)
 }
 
 // TargetRolledBack reports whether the fleet's recorded target version was in fact rolled back, and a failover or
@@ -219,11 +224,9 @@ func (v View) repairRecord() Step {
 		run.Waiting = v.Run.Waiting
 	}
 
-	// Add a note for each rollback that only the journal remembered.
 	for _, outcome := range merged {
-		isRollback := outcome.BackTo != ""
-		if !isRollback || findOutcome(recorded, outcome.Version).At.Equal(outcome.At) {
-			continue // an installation, or a rollback that the record already had
+		if !isUnrecordedRollback(outcome, recorded) {
+			continue
 		}
 
 		text := fmt.Sprintf("%s was rolled back to %s, and is not installed again unless it is named",
@@ -235,6 +238,13 @@ func (v View) repairRecord() Step {
 		}
 	}
 	return writeRun(run)
+}
+
+// isUnrecordedRollback reports whether outcome is a rollback that is missing from recorded, the outcomes in the record.
+// Only a member's journal then remembers it.
+func isUnrecordedRollback(outcome tracking.Outcome, recorded []tracking.Outcome) bool {
+	isRollback := outcome.BackTo != ""
+	return isRollback && !findOutcome(recorded, outcome.Version).At.Equal(outcome.At)
 }
 
 // wouldUndo reports whether run, or a retry of it, would reinstall the release that rollback has removed, although no

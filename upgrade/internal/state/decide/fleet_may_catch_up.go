@@ -35,15 +35,18 @@ func (v *View) CatchUpKind() (kind string) {
 		return tracking.KindUpgrade
 	}
 
-	// The member is not behind the target. An operator has installed its release again if a new upgrade to that release
-	// has begun, the member has a previous binary, and the release's migration is not retracted.
-	installedAgain := v.unfinished(running) && v.Local.Previous != "" && v.retraction(running) == nil
-
-	// Unless it was installed again, the member leaves a release that was rolled back.
-	if !installedAgain && v.rejectedOnRecord(running) {
+	// The member is not behind the target, but leaves a release that was rolled back.
+	if !v.ownReleaseInstalledAgain() && v.rejectedOnRecord(running) {
 		return tracking.KindRollback
 	}
 	return ""
+}
+
+// ownReleaseInstalledAgain reports whether an operator has installed the local member's release anew, which overrides
+// an earlier rollback: an upgrade to it has begun, the member has a previous binary, and no migration was retracted.
+func (v *View) ownReleaseInstalledAgain() bool {
+	running := v.Local.Version
+	return v.unfinished(running) && v.Local.Previous != "" && v.retraction(running) == nil
 }
 
 // targetTerms returns the rules of the run that set the fleet's target. Members that install the target version later,
@@ -135,15 +138,25 @@ func (v *View) CatchUpDelayReason() string {
 		return ""
 	}
 
-	// A member that is not ready is out of service too, but may catch up only if readiness is not required.
 	if v.Local.Presence.Unready {
-		rollsBack := v.CatchUpKind() == tracking.KindRollback || v.Local.BelowFloor
-		if rollsBack || v.TargetWaivesReadiness() {
-			return ""
+		if v.mayCatchUpWhileUnready() {
+			return "" // it is out of service too
 		}
 		return "it waits until it is ready"
 	}
+	return v.servingCatchUpDelayReason(drainedMember)
+}
 
+// mayCatchUpWhileUnready reports whether the local member may catch up without being ready: it rolls back, or the
+// fleet's target version was installed without that requirement.
+func (v *View) mayCatchUpWhileUnready() bool {
+	rollsBack := v.CatchUpKind() == tracking.KindRollback || v.Local.BelowFloor
+	return rollsBack || v.TargetWaivesReadiness()
+}
+
+// servingCatchUpDelayReason returns why the fleet cannot spare the local member, which is serving, while it catches up;
+// "" if it can. drainedMember is the member that a drain permits to stop at any time, or "".
+func (v *View) servingCatchUpDelayReason(drainedMember string) string {
 	// Wait for a rolling restart or drain. The exception is another member's completed drain, which may last for hours.
 	otherIsDrained := drainedMember != "" && drainedMember != v.Self
 	if v.Run.Restart.InProgress() && !otherIsDrained {
@@ -183,19 +196,20 @@ func (v View) PermitCatchUp() error {
 		return errors.New(changed)
 	}
 
-	// Adjust this copy of the view for checkLimits. Only the members ahead in the queue count as down, because those
-	// behind wait for this one.
-	v.Run.Fleet.CatchingUp = v.Run.Fleet.CatchingUp[:place]
-
-	// The limits are those of the run that set the target. The plan is dropped, because its AllowOutage applied only
-	// during the run.
-	v.Run.Rules = v.targetTerms().Rules
-	v.Run.By = ""
-	v.Plan = tracking.Plan{}
-	if wait := v.checkLimits("", v.Self); wait != nil {
+	v.Run.Fleet.CatchingUp = v.Run.Fleet.CatchingUp[:place] // only those ahead count as down; the others wait
+	if wait := v.checkLimitsOfTargetRun(); wait != nil {
 		return errors.New(wait.Message)
 	}
 	return nil
+}
+
+// checkLimitsOfTargetRun returns why the local member may not restart under the availability limits of the run that set
+// the fleet's target version, or nil if it may.
+func (v View) checkLimitsOfTargetRun() *tracking.Waiting {
+	v.Run.Rules = v.targetTerms().Rules
+	v.Run.By = ""
+	v.Plan = tracking.Plan{} // its AllowOutage applied only during the run
+	return v.checkLimits("", v.Self)
 }
 
 // catchUp returns the local member's next step toward the fleet's target version. A serving member needs a slot for

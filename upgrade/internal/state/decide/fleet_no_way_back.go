@@ -19,13 +19,8 @@ func (v *View) ShareIrreversible() Step {
 		return Step{}
 	}
 
-	// The history lists the minimum versions in ascending order. The running version belongs below any higher ones, so
-	// that it still applies if they are retracted.
 	history := v.limitHistory()
-	insertAt := len(history)
-	for insertAt > 0 && v.precedes(running, history[insertAt-1]) {
-		insertAt--
-	}
+	insertAt := v.placeAmongMinimums(history, running)
 	if insertAt == 0 {
 		return Step{} // even the first entry, which is permanent, is higher than the running version
 	}
@@ -41,6 +36,16 @@ func (v *View) ShareIrreversible() Step {
 	run.Fleet.Retracted = withoutRetraction(run.Fleet.Retracted, running)
 	run.Add(v.Now, v.Self, "member.note", "binaries older than "+running+" cannot read the shared data any more")
 	return writeRun(run)
+}
+
+// placeAmongMinimums returns the index at which minimum belongs in history, the fleet's minimum versions in ascending
+// order. That is below any higher ones, so that minimum still applies if they are retracted.
+func (v *View) placeAmongMinimums(history []string, minimum string) int {
+	place := len(history)
+	for place > 0 && v.precedes(minimum, history[place-1]) {
+		place--
+	}
+	return place
 }
 
 // limitHistory returns a copy of the successive minimum versions for the fleet's shared data, oldest first. The first
@@ -69,15 +74,20 @@ func (v View) NoteCommit(run *tracking.Run, version string) {
 	fleet.Before = tracking.Archive{}
 	fleet.Terms.BakeEnds = time.Time{}
 
-	// Normally the committed version becomes the minimum (Oldest). Without a history (Limits), it cannot be retracted.
-	if !v.tooOld(version) {
-		fleet.Oldest = version
-		fleet.Limits = nil
+	if v.tooOld(version) {
+		v.commitBelowMinimum(fleet, version)
 		return
 	}
 
-	// A newer release has raised the minimum above version. An operator can still retract that, but no further than to
-	// version, which therefore becomes the first, permanent entry of the history of minimums.
+	// The committed version becomes the minimum (Oldest). Without a history (Limits), it cannot be retracted.
+	fleet.Oldest = version
+	fleet.Limits = nil
+}
+
+// commitBelowMinimum records in fleet the commit of version, although a newer release has already raised the minimum
+// version above it. An operator can still retract that minimum, but no further than to version, which therefore becomes
+// the first, permanent entry in the history of minimums.
+func (v *View) commitBelowMinimum(fleet *tracking.FleetState, version string) {
 	history := v.limitHistory()
 	if v.precedes(version, history[0]) {
 		return // the permanent limit is higher already
@@ -164,17 +174,8 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 		run.SetNote(tracking.RunNote{Of: run.ID, By: by, Cancel: true, Note: note})
 	}
 
-	// Drop version from the history of minimums, so that the minimum before it applies again. checkRetractable has made
-	// sure that version is the last entry, and not the only one.
 	fleet := &run.Fleet
-	history := v.limitHistory()
-	fleet.Limits = history[:len(history)-1]
-	fleet.Oldest = fleet.Limits[len(fleet.Limits)-1]
-
-	// Remember the retraction, and at most maxPast in all.
-	others := withoutRetraction(fleet.Retracted, version)
-	excess := max(0, len(others)+1-maxPast)
-	fleet.Retracted = append(others[excess:], tracking.Retraction{Version: version, By: by, At: v.Now})
+	v.retractMinimum(fleet, tracking.Retraction{Version: version, By: by, At: v.Now})
 
 	// The release counts as rolled back.
 	if before := v.ranBefore(version); before != "" && before != version {
@@ -188,6 +189,19 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 	}
 	run.Add(v.Now, "", "fleet.schema-unchanged", text)
 	return &run, nil
+}
+
+// retractMinimum makes the previous minimum version of fleet apply again, and records retraction. The caller has made
+// sure that the retracted version is the last entry in the history of minimums, and not the only one.
+func (v *View) retractMinimum(fleet *tracking.FleetState, retraction tracking.Retraction) {
+	history := v.limitHistory()
+	fleet.Limits = history[:len(history)-1]
+	fleet.Oldest = fleet.Limits[len(fleet.Limits)-1]
+
+	// Keep at most maxPast retractions.
+	others := withoutRetraction(fleet.Retracted, retraction.Version)
+	excess := max(0, len(others)+1-maxPast)
+	fleet.Retracted = append(others[excess:], retraction)
 }
 
 // checkRetractable returns a refusal unless an operator may retract the NoWayBack of version.

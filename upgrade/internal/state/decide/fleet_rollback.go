@@ -168,18 +168,11 @@ func (v *View) upgradeFinished() bool {
 func (v *View) movedBeyondTarget(id, target, runByAll string) bool {
 	running := v.runningVersion(id)
 	if v.upgradeFinished() {
-		// A version in Past is one that an upgrade has replaced. The member has then not moved: an upgrade to an older
-		// version has skipped it.
-		if slices.Contains(v.Run.Fleet.Past, running) {
+		if v.wasReplacedByUpgrade(running) {
 			return false
 		}
-	} else {
-		// The last run is no finished upgrade, so a release that a turn has installed, or that is rejected, is undone.
-		lastTurn := v.Reports[id].Last
-		installedInTurn := lastTurn != nil && lastTurn.Version == running
-		if installedInTurn || v.isRejected(running) {
-			return true
-		}
+	} else if v.runsInstalledOrRejected(id, running) {
+		return true
 	}
 
 	// The member was upgraded from the target or a later version, in a run that the record may have lost.
@@ -189,6 +182,20 @@ func (v *View) movedBeyondTarget(id, target, runByAll string) bool {
 
 	// A version that came with a machine image, and is not rejected, counts only if all members run it.
 	return running == runByAll && v.precedes(target, running)
+}
+
+// wasReplacedByUpgrade reports whether an upgrade has replaced release as the fleet's target version. A member that
+// runs such a release has not moved, even if it is newer than the target: an upgrade to an older one has skipped it.
+func (v *View) wasReplacedByUpgrade(release string) bool {
+	return slices.Contains(v.Run.Fleet.Past, release)
+}
+
+// runsInstalledOrRejected reports whether running, the version of member id, was installed by the member's last turn,
+// or is rejected. Unless the last run is a finished upgrade, a rollback undoes such a release.
+func (v *View) runsInstalledOrRejected(id, running string) bool {
+	lastTurn := v.Reports[id].Last
+	installedInTurn := lastTurn != nil && lastTurn.Version == running
+	return installedInTurn || v.isRejected(running)
 }
 
 // suitsWholeFleet reports whether all members of a fleet with the version target can roll back to previous, the version

@@ -94,12 +94,8 @@ func (v *View) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []ap
 		return checks
 	}
 
-	// The checks remain blockers if skipping those members would leave none to upgrade, or too few that are ready.
 	excuses := v.findExcuses(checks, settings)
-	answering := len(v.healthyIDs())
-	noneLeft := len(excuses.why) >= answering
-	tooFewReady := len(excuses.unready) > 0 && answering-len(excuses.unready) <= v.MinAvailable
-	if noneLeft || tooFewReady {
+	if v.skippingLeavesTooFew(excuses) {
 		return checks
 	}
 
@@ -125,6 +121,15 @@ func (v *View) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []ap
 		}
 	}
 	return append(checks, added...)
+}
+
+// skippingLeavesTooFew reports whether skipping the members in excuses would leave none to upgrade, or too few that are
+// ready. Their failed checks then remain blockers.
+func (v *View) skippingLeavesTooFew(excuses memberExcuses) bool {
+	answering := len(v.healthyIDs())
+	noneLeft := len(excuses.why) >= answering
+	tooFewReady := len(excuses.unready) > 0 && answering-len(excuses.unready) <= v.MinAvailable
+	return noneLeft || tooFewReady
 }
 
 // blocksMember reports whether check has failed on a particular member, and blocks an upgrade.

@@ -60,22 +60,29 @@ func (v *View) skipSlowMember(turn tracking.Turn) Step {
 		return v.dropTurn(id, "member.revoked", "skipped: it is not ready")
 	}
 
-	// If the availability limits refuse the restart of this serving member, it makes way for a member that is out of
-	// service until its own turn. That turn may restore its service.
-	blockedByLimits := v.restartRefused(turn) && !v.alreadyOutOfService(id)
-	if blockedByLimits && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn) {
+	if v.makesWayForDownMember(turn) {
 		return v.dropTurn(id, "member.revoked", "turn revoked: a member that is not serving goes first")
 	}
-
-	// The turn has stalled if its member has not claimed it, or has used up half its time without a wait reason.
-	inStateFor := v.Local.InStateFor[id]
-	slowWithoutReason := inStateFor >= turn.Budget/2 && v.waitOf(id) == nil
-	stalled := turn.State == tracking.Granted || slowWithoutReason
-	if stalled && v.mayRevokeStalled() {
-		why := fmt.Sprintf("it has been %s for %s", describeState(turn.State), formatDuration(inStateFor))
+	if v.slowTurnHasStalled(turn) && v.mayRevokeStalled() {
+		why := fmt.Sprintf("it has been %s for %s", describeState(turn.State), formatDuration(v.Local.InStateFor[id]))
 		return v.revokeStalledTurn(turn, why)
 	}
 	return Step{}
+}
+
+// makesWayForDownMember reports whether turn should be revoked in favor of a member that stays out of service until it
+// is upgraded. While that member is down, the availability limits may keep refusing the restart of a serving one.
+func (v *View) makesWayForDownMember(turn tracking.Turn) bool {
+	blockedByLimits := v.restartRefused(turn) && !v.alreadyOutOfService(turn.Member)
+	return blockedByLimits && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn)
+}
+
+// slowTurnHasStalled reports whether turn, which has stayed in one state for a while, counts as stalled: its member has
+// not claimed it, or has used up half its time without a wait reason.
+func (v *View) slowTurnHasStalled(turn tracking.Turn) bool {
+	halfTimeUsed := v.Local.InStateFor[turn.Member] >= turn.Budget/2
+	slowWithoutReason := halfTimeUsed && v.waitOf(turn.Member) == nil
+	return turn.State == tracking.Granted || slowWithoutReason
 }
 
 // mayRevokeStalled reports whether Run.Stalled has room for the member of another stalled turn. If not, such a turn is
@@ -127,22 +134,32 @@ func (v *View) lostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bo
 		return 0, false
 	}
 
-	// Only the leader times the absence. Other members estimate it for the status.
+	return max(v.timeLeftToReturn(turn), 0), true
+}
+
+// timeLeftToReturn returns how much longer the member of turn may stay absent after its restart, which is negative if
+// it is overdue. It may take as long as a start, but not beyond the turn's timeout.
+func (v *View) timeLeftToReturn(turn tracking.Turn) time.Duration {
+	id := turn.Member
+	timeToBecomeHealthy := turn.Confirm
+
+	startLimit := max(timeToBecomeHealthy, SkipTimeout)
+	left := min(startLimit-v.estimatedAbsence(id), v.turnEnds(turn).Sub(v.Now))
+
+	if _, listed := v.MemberOf(id); !listed { // the member was evicted
+		left = min(left, timeToBecomeHealthy-v.Local.InStateFor[id])
+	}
+	return left
+}
+
+// estimatedAbsence returns how long member id has missed its heartbeats. Only the leader times that. Other members
+// estimate it for the status, from the age of the wait reason.
+func (v *View) estimatedAbsence(id string) time.Duration {
 	absentFor := v.Local.AbsentFor[id]
 	if wait := v.waitOf(id); wait != nil && !v.Leads() {
-		absentFor = max(absentFor, v.Now.Sub(wait.Since))
+		return max(absentFor, v.Now.Sub(wait.Since))
 	}
-
-	// Wait as long as a start may take, but not beyond the turn's timeout. Confirm is the time that the restarted
-	// binary has to become healthy.
-	startLimit := max(turn.Confirm, SkipTimeout)
-	left = min(startLimit-absentFor, v.turnEnds(turn).Sub(v.Now))
-
-	// An evicted member is awaited only until that time to become healthy is up.
-	if _, listed := v.MemberOf(id); !listed {
-		left = min(left, turn.Confirm-v.Local.InStateFor[id])
-	}
-	return max(left, 0), true
+	return absentFor
 }
 
 // endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. The rollback

@@ -148,27 +148,33 @@ func (v *View) setTargetAfterUpgrade(run *tracking.Run) {
 	fleet.Target = run.Archive
 	fleet.Past = withPast(fleet.Past, oldTarget.Version)
 
+	fleet.Before = v.rollbackArchiveAfterUpgrade(run, oldTarget)
+}
+
+// rollbackArchiveAfterUpgrade returns the release that a fleet's rollback restores after the finished upgrade run,
+// which has replaced oldTarget. It returns the zero Archive if there is none.
+func (v *View) rollbackArchiveAfterUpgrade(run *tracking.Run, oldTarget tracking.Archive) tracking.Archive {
 	release := run.Archive.Version
 	ranOnMembers := v.ranBefore(release)
 	ranOtherVersion := ranOnMembers != "" && ranOnMembers != release && ranOnMembers != oldTarget.Version
 	if ranOtherVersion {
 		// A rollback returns to what the members ran, even if the fleet has no archive of that version.
-		fleet.Before = ArchiveOf(&v.Run, ranOnMembers)
-		fleet.Before.Product = run.Archive.Product
-		fleet.Before.Version = ranOnMembers
-		return
+		archive := ArchiveOf(&v.Run, ranOnMembers)
+		archive.Product = run.Archive.Product
+		archive.Version = ranOnMembers
+		return archive
 	}
 
 	// Normally a rollback returns to the old target.
 	if oldTarget.Version != release && !v.isRejected(oldTarget.Version) {
-		fleet.Before = oldTarget
-		return
+		return oldTarget
 	}
 
-	// The old target is unsuitable, so Fleet.Before stays. But a release is not its own rollback target.
-	if fleet.Before.Version == release {
-		fleet.Before = tracking.Archive{}
+	// The old target is unsuitable, so the rollback target stays what it was.
+	if run.Fleet.Before.Version == release {
+		return tracking.Archive{} // a release is not its own rollback target
 	}
+	return run.Fleet.Before
 }
 
 // setTargetAfterRollback makes the version that the finished rollback run has restored the fleet's target version, and

@@ -147,16 +147,24 @@ func (v View) LeaveFleet() Step {
 		return step
 	}
 
-	// If the new binary has been unhealthy for a while, the turn fails instead. Platforms shut such servers down
-	// gracefully and replace them, which would otherwise let a bad release spread through the fleet.
-	if turn.State == tracking.Rejoining && v.hasRejoinReport(*turn) {
-		trouble := v.Reports[v.Self].Rejoin.Trouble
-		if trouble != "" && v.Local.InStateFor[v.Self] >= SkipTimeout {
-			text := fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, trouble)
-			return v.FailTurn(*turn, reasons.Vanished, text)
-		}
+	if trouble := v.lastingTroubleOnTrial(*turn); trouble != "" {
+		text := fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, trouble)
+		return v.FailTurn(*turn, reasons.Vanished, text)
 	}
 	return v.dropTurn(v.Self, "member.discarded", "leaves the fleet; it was "+describeState(turn.State))
+}
+
+// lastingTroubleOnTrial returns what is wrong with the new binary in turn, the local member's, if the binary is still
+// unhealthy after a while, and otherwise "". Platforms shut such servers down gracefully and replace them, so a bad
+// release would spread through the fleet unless that failed the turn.
+func (v *View) lastingTroubleOnTrial(turn tracking.Turn) string {
+	if turn.State != tracking.Rejoining || !v.hasRejoinReport(turn) {
+		return ""
+	}
+	if v.Local.InStateFor[v.Self] < SkipTimeout {
+		return ""
+	}
+	return v.Reports[v.Self].Rejoin.Trouble
 }
 
 // memberIDsWhere returns the IDs of the members for which ok reports true.
@@ -199,9 +207,7 @@ func (v View) nextInFleet(next func() Step) Step {
 		}
 	}
 
-	// Forbid a local rollback if the previous binary cannot read the shared data. Skip that if the running binary
-	// cannot read them either, because the minimum version may be retracted.
-	if v.tooOld(v.Local.Fallback) && !v.tooOld(v.Local.Version) {
+	if v.onlyFallbackIsTooOld() {
 		return Step{Do: ActForbidRollback}
 	}
 	if v.rollbackBanRetracted() {
@@ -221,4 +227,10 @@ func (v View) nextInFleet(next func() Step) Step {
 	step := v.catchUp()
 	step.Wait = Soonest(step.Wait, runStep.Wait)
 	return step
+}
+
+// onlyFallbackIsTooOld reports whether the running binary can read the shared data, but the previous one cannot, which
+// forbids a local rollback. If neither can, the rollback stays possible, because the minimum version may be retracted.
+func (v *View) onlyFallbackIsTooOld() bool {
+	return v.tooOld(v.Local.Fallback) && !v.tooOld(v.Local.Version)
 }

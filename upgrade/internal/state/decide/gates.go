@@ -24,18 +24,7 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 		return v.checkLimits(GateAdmission, member)
 	}
 
-	// A stalled member has stopped applying the log, but is up even if the membership reports it as unhealthy. In a
-	// rollback, or if the member at this gate has stalled too, other stalled members do not block the turn here. They
-	// count as down only for the quorum.
-	ignoresStalled := v.Run.Kind == tracking.KindRollback || v.stalled(member)
-
-	// Find the other unhealthy members, and remove those that do not block the turn.
-	unhealthy := slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
-		if v.Run.Turn(id) != nil {
-			return true // a member in its turn may be down, and the availability limits account for that
-		}
-		return ignoresStalled && v.stalled(id)
-	})
+	unhealthy := v.unhealthyBlockingAdmission(member)
 	if len(unhealthy) > 0 {
 		return v.unhealthyAtAdmission(member, unhealthy, nameMembers(unhealthy))
 	}
@@ -45,6 +34,23 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 		return v.unhealthyAtAdmission(member, []string{member}, "it")
 	}
 	return v.checkLimits(GateAdmission, member)
+}
+
+// unhealthyBlockingAdmission returns the other unhealthy members that keep member from being granted a turn.
+func (v *View) unhealthyBlockingAdmission(member string) []string {
+	ignoresStalled := v.admitsBesideStalled(member)
+	return slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
+		if v.Run.Turn(id) != nil {
+			return true // a member in its turn may be down, and the availability limits account for that
+		}
+		return ignoresStalled && v.stalled(id)
+	})
+}
+
+// admitsBesideStalled reports whether member may get a turn while others are stalled: they are up, but have stopped
+// applying the log. They then count as down only for the quorum.
+func (v *View) admitsBesideStalled(member string) bool {
+	return v.Run.Kind == tracking.KindRollback || v.stalled(member)
 }
 
 // unhealthyAtAdmission returns the wait reason for member, which gets no turn because of the members in unhealthy. The

@@ -29,6 +29,15 @@ func (v *View) outage() outage {
 		return *v.outageCache
 	}
 
+	out := v.scanForOutage()
+	if v.outageCache != nil {
+		*v.outageCache = out
+	}
+	return out
+}
+
+// scanForOutage returns the members that are out of service, without using the cache.
+func (v *View) scanForOutage() outage {
 	out := outage{down: map[string]bool{}}
 	for _, member := range v.Members {
 		if v.countsAsInService(member) {
@@ -43,10 +52,6 @@ func (v *View) outage() outage {
 		if upOnTrial || slices.Contains(v.Run.Fleet.CatchingUp, id) {
 			out.mayRestart = append(out.mayRestart, id)
 		}
-	}
-
-	if v.outageCache != nil {
-		*v.outageCache = out
 	}
 	return out
 }
@@ -95,16 +100,8 @@ func (v *View) queuesForRestart(turn *tracking.Turn) bool {
 // othersDown returns how many other members count as down when member is at gate, and the IDs of up to maxNamed of
 // them. gate is the checkpoint before a turn is granted, or the one before a restart.
 func (v *View) othersDown(gate, member string) (count int, named []string) {
-	// Count the members that are out of service.
 	out := v.outage()
-	count = len(out.order)
-	if out.down[member] {
-		count--
-	}
-
-	// Take one name more than needed, in case member is among them.
-	first := slices.Clone(out.order[:min(len(out.order), maxNamed+1)])
-	named = slices.DeleteFunc(first, func(id string) bool { return id == member })
+	count, named = out.without(member)
 
 	// Add those whose turns are about to take them out.
 	for _, turn := range v.competingTurns(gate, member) {
@@ -114,6 +111,18 @@ func (v *View) othersDown(gate, member string) (count int, named []string) {
 		}
 	}
 	return count, named[:min(len(named), maxNamed)]
+}
+
+// without returns how many members other than member are out of service, and the IDs of the first few. It copies one ID
+// more than maxNamed, so that enough remain if member is among them.
+func (o outage) without(member string) (count int, first []string) {
+	count = len(o.order)
+	if o.down[member] {
+		count--
+	}
+
+	first = slices.Clone(o.order[:min(len(o.order), maxNamed+1)])
+	return count, slices.DeleteFunc(first, func(id string) bool { return id == member })
 }
 
 // alreadyOutOfService reports whether a member of a fleet is out of service already, so that its restart costs nothing.

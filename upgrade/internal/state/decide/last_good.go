@@ -74,14 +74,20 @@ func (v *View) carryLastGood(next *tracking.Run) {
 		return
 	}
 
-	// No last good version is recorded so far. One arises if the old run was an operator's rollback from a release
-	// (From) that had neither failed nor raised an alarm, and the restored version (Archive) now has an alarm. Troubled
-	// differs from the run's ID if the release had no such trouble.
-	leftGoodRelease := finished(old) && OperatorLeaves(old, old.From) && old.Troubled != old.ID
-	if leftGoodRelease && Alarmed(old, old.Archive.Version) {
+	if leftGoodReleaseForAlarmedOne(old) {
 		next.LastGood = old.From
 		next.Unhealthy = old.Archive.Version
 	}
+}
+
+// leftGoodReleaseForAlarmedOne reports whether run is an operator's finished rollback from a release that had neither
+// failed nor raised an alarm, to a version that now has an alarm. The release that it left is then the last good one.
+func leftGoodReleaseForAlarmedOne(run *tracking.Run) bool {
+	if !finished(run) || !OperatorLeaves(run, run.From) {
+		return false
+	}
+	leftTroubledRelease := run.Troubled == run.ID
+	return !leftTroubledRelease && Alarmed(run, run.Archive.Version)
 }
 
 // updateLastGood returns the leader's step that sets or clears Run.LastGood, or the zero Step.

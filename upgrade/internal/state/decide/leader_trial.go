@@ -181,18 +181,23 @@ func (v *View) judgeLeader(turn tracking.Turn) (step Step, handled bool) {
 		return Step{}, false
 	}
 
-	// Otherwise the local member is the leader on trial.
+	return v.judgeOwnLeaderTrial(turn), true
+}
+
+// judgeOwnLeaderTrial returns the coordinator's step for turn, that of the last voter with the old binary, while the
+// local member is on trial as the leader. The step skips that trial, waits for it, or goes on to the snapshot trial.
+func (v *View) judgeOwnLeaderTrial(turn tracking.Turn) Step {
 	if !v.Finished(v.Self) {
-		return v.skipLeaderTrial(turn, v.Self+" is the leader, and was not upgraded"), true
+		return v.skipLeaderTrial(turn, v.Self+" is the leader, and was not upgraded")
 	}
 	if !v.passedOwnLeaderTrial() {
-		return v.waitForTrial(turn, v.Self+" is on trial as the leader"), true
+		return v.waitForTrial(turn, v.Self+" is on trial as the leader")
 	}
 
 	result := v.Local.LeaderTrial
 	run := v.Draft()
 	run.Add(v.Now, v.Self, "leader.accepted", "accepted as the leader; "+result.Version+" "+result.Text)
-	return v.beginSnapshotTrial(run, turn), true
+	return v.beginSnapshotTrial(run, turn)
 }
 
 // passedOwnLeaderTrial reports whether the local member's trial as the leader has ended with a verdict that lets the

@@ -122,6 +122,12 @@ func (v *View) undoFailedLeader(run *tracking.Run) string {
 		return "; it is not rolled back: " + why
 	}
 
+	v.queueLeaderRollback(run, leader, target)
+	return "; all members roll back to " + target
+}
+
+// queueLeaderRollback queues in run a rollback to version target, because the new binary has failed on leader.
+func (v *View) queueLeaderRollback(run *tracking.Run, leader, target string) {
 	// The rollback has the rules of the upgrade, but neither pauses nor has a bake time.
 	rules := run.Rules
 	rules.PauseAfter = 0
@@ -142,7 +148,6 @@ func (v *View) undoFailedLeader(run *tracking.Run) string {
 		Overrides: run.Overrides,
 		By:        fmt.Sprintf("%s (%s %s on %s)", ByAnalysis, v.RunVersion(), cause, leader),
 	}
-	return "; all members roll back to " + target
 }
 
 // LeaderRollback returns the ID of the rollback that follows if a leader fails in the run with that ID. The ID is a

@@ -46,13 +46,9 @@ func (p LeaderPlan) Describe(v *View) []string {
 			p.length())
 	}
 
-	// The snapshot trial needs a third voter, beside the leader and the last one. It is also impossible if the new
-	// binary has a library version without that trial (EarlierSnapshot).
 	if p.Snapshots {
-		voters, _ := v.Voters()
-		possible := whyNoTrials == "" && voters >= 3 && !p.EarlierSnapshot
 		trial := "the snapshot code of " + p.To + " is not tried"
-		if possible && !slices.Contains(p.Skip, api.CheckSnapshotTrial) {
+		if p.allowsSnapshotTrial(v) && whyNoTrials == "" {
 			trial = "before the last voter is upgraded, one follower takes a snapshot with " + p.To
 		}
 		sentences = append(sentences,
@@ -65,6 +61,13 @@ func (p LeaderPlan) Describe(v *View) []string {
 			"the application offers no checksum, so a replica that computes a wrong state goes unnoticed")
 	}
 	return sentences
+}
+
+// allowsSnapshotTrial reports whether the snapshot trial's own conditions hold. It needs a third voter, beside the
+// leader and the last one, and a new binary whose library version has that trial. The operator may also skip it.
+func (p LeaderPlan) allowsSnapshotTrial(v *View) bool {
+	voters, _ := v.Voters()
+	return voters >= 3 && !p.EarlierSnapshot && !slices.Contains(p.Skip, api.CheckSnapshotTrial)
 }
 
 // length returns the sentence that states how long a good release is on trial as the leader.

@@ -227,13 +227,7 @@ func (l Launch) ApplyTo(p *tracking.Plan) {
 // be reachable or excluded, and each must be able to restart without an outage, unless the operator allows one. With
 // two voters, neither can.
 func (v *View) Startable(launch Launch) error {
-	// Forget lists the members that the operator wants to exclude. A rollback may exclude even healthy members, which
-	// CheckRollbackExclusions checks. They are dropped from the list here, because CheckExcludable would refuse them.
-	excluded := launch.Forget
-	retriesRollback := launch.Retry && v.Run.Kind == tracking.KindRollback
-	if launch.Rollback || retriesRollback {
-		excluded = slices.DeleteFunc(slices.Clone(excluded), v.Healthy)
-	}
+	excluded := v.exclusionsToVerify(launch)
 
 	if err := v.checkMemberLimit(); err != nil {
 		return err
@@ -266,6 +260,16 @@ func (v *View) Startable(launch Launch) error {
 		return nil
 	}
 	return v.checkEachCanRestart(excluded)
+}
+
+// exclusionsToVerify returns the members that the operator wants to exclude from launch, and that must be unreachable
+// for that. A rollback may also exclude healthy members, which have a check of their own: CheckRollbackExclusions.
+func (v *View) exclusionsToVerify(launch Launch) []string {
+	retriesRollback := launch.Retry && v.Run.Kind == tracking.KindRollback
+	if launch.Rollback || retriesRollback {
+		return slices.DeleteFunc(slices.Clone(launch.Forget), v.Healthy)
+	}
+	return launch.Forget
 }
 
 // command returns the name of the command that requests l.

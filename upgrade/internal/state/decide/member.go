@@ -146,7 +146,12 @@ func (v *View) releaseUnreported(report tracking.Report) bool {
 		return true
 	}
 
-	// The member lacks the release, so the report must have the current cause, if there is one.
+	return v.fetchFailureUnreported(report)
+}
+
+// fetchFailureUnreported reports whether the local member's report is out of date about why the member could not fetch
+// the release.
+func (v *View) fetchFailureUnreported(report tracking.Report) bool {
 	current := v.Local.FetchFailure
 	reported := report.Lacks
 	if reported == nil || reported.Run != v.Run.ID {
@@ -183,11 +188,7 @@ func (v *View) reportOwnFailure(turn tracking.Turn) Step {
 		return Step{}
 	}
 
-	// A deferred member was rolled back in its first turn, which must not fail the second one. Preparing that turn
-	// resets the journal.
-	rolledBack := v.Local.RollbackReason != ""
-	unprepared := turn.State == tracking.Granted || turn.State == tracking.Claimed
-	if rolledBack && unprepared && v.deferred(v.Self) {
+	if v.rolledBackOnlyInFirstTurn(turn) {
 		return Step{}
 	}
 
@@ -203,7 +204,7 @@ func (v *View) reportOwnFailure(turn tracking.Turn) Step {
 
 	// Another binary is running, which is normal before the restart.
 	switch {
-	case rolledBack:
+	case v.Local.RollbackReason != "":
 		return v.failRolledBackTurn(turn)
 	case v.Local.InstalledManually:
 		return v.FailTurn(turn, reasons.WrongDigest, v.manualInstallText())
@@ -211,6 +212,14 @@ func (v *View) reportOwnFailure(turn tracking.Turn) Step {
 		return v.FailTurn(turn, reasons.RestartFailed, "could not be restarted: "+v.Local.RestartError)
 	}
 	return Step{}
+}
+
+// rolledBackOnlyInFirstTurn reports whether the rollback in the local member's journal dates from its first turn, and
+// so must not fail turn, its second one. The journal is reset only when the second turn is prepared.
+func (v *View) rolledBackOnlyInFirstTurn(turn tracking.Turn) bool {
+	rolledBack := v.Local.RollbackReason != ""
+	unprepared := turn.State == tracking.Granted || turn.State == tracking.Claimed
+	return rolledBack && unprepared && v.deferred(v.Self)
 }
 
 // failRolledBackTurn returns the step that fails the local member's turn, because it has rolled back locally.

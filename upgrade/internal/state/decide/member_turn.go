@@ -139,10 +139,7 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 		return Step{Do: ActUndrain, Wait: retryIn}
 	}
 
-	// This member has given up leadership, but the record still names it as the coordinator. Wait until a successor has
-	// taken over, or leadership has returned here.
-	coordinatorOnRecord := v.Run.Boot == v.Boot
-	if coordinatorOnRecord && !v.Leads() && !v.Standalone() {
+	if v.awaitsNextCoordinator() {
 		return Step{Wait: v.pollInterval()}
 	}
 
@@ -163,6 +160,13 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 	}
 
 	return v.keepRestartRequested(turn)
+}
+
+// awaitsNextCoordinator reports whether the local member has given up leadership, but the record still names it as the
+// coordinator. That lasts until a successor has taken over, or leadership has returned here.
+func (v *View) awaitsNextCoordinator() bool {
+	coordinatorOnRecord := v.Run.Boot == v.Boot
+	return coordinatorOnRecord && !v.Leads() && !v.Standalone()
 }
 
 // keepRestartRequested returns the step of a prepared member whose restart nothing delays. It drains, makes sure that a

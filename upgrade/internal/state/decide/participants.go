@@ -49,20 +49,24 @@ func (v *View) trackMembership() Step {
 		return step
 	}
 
-	// The rest only updates the lists Joined and Left, on which no turn depends. Skip it if the plan has too many
-	// members to list them, or the lists are full.
-	listsFull := v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed
-	if len(v.Plan.Members) == 0 || listsFull {
-		return Step{}
-	}
-
-	// Avoid another scan of a large cluster if it has exactly the planned members (AsPlanned caches that answer), and
-	// the run has recorded as many departures as arrivals.
-	asPlanned := v.AsPlanned || v.PlannedMembers()
-	if asPlanned && len(v.Run.Joined) == len(v.Run.Left) {
+	if !v.listsJoinsAndLeaves() || v.membershipSeemsRecorded() {
 		return Step{}
 	}
 	return v.recordJoinOrLeave()
+}
+
+// listsJoinsAndLeaves reports whether the run still records the members that join or leave. It does not if the plan has
+// too many members to list them, or if its own lists are full. No turn depends on those lists.
+func (v *View) listsJoinsAndLeaves() bool {
+	listsFull := v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed
+	return len(v.Plan.Members) > 0 && !listsFull
+}
+
+// membershipSeemsRecorded reports whether the cluster has exactly the planned members, and the run has recorded as many
+// departures as arrivals. That test avoids another scan of a large cluster.
+func (v *View) membershipSeemsRecorded() bool {
+	asPlanned := v.AsPlanned || v.PlannedMembers() // AsPlanned caches the answer
+	return asPlanned && len(v.Run.Joined) == len(v.Run.Left)
 }
 
 // recordJoinOrLeave returns the step that records one member that has joined or left, or the zero Step if the run

@@ -74,18 +74,13 @@ func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, can
 	}
 	impact := []string{v.describeAPIDowntime(turns, atOnce, method)}
 
-	// The restart of an indispensable member is an outage, which makes the lesser effects irrelevant.
 	indispensable := slices.DeleteFunc(v.indispensable(), func(id string) bool { return !restarts[id] })
 	if len(indispensable) > 0 {
-		for _, id := range indispensable[:min(len(indispensable), maxNamed)] {
-			impact = append(impact, v.describeRestartOutage(id))
-		}
-		return append(impact, "this requires --allow-outage")
+		return append(impact, v.describePlannedOutages(indispensable)...) // the lesser effects are then irrelevant
 	}
 
-	// Without a quorum, writes do not need the leader.
 	leader := v.leader()
-	if restarts[leader] && !v.quorumless() {
+	if restarts[leader] && !v.quorumless() { // only writes to a quorum need the leader
 		if cannotTransfer {
 			impact = append(impact, leader+" cannot transfer leadership: "+
 				"no writes from its exit until a new leader is elected or it is back")
@@ -101,6 +96,15 @@ func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, can
 		impact = append(impact, v.describeFaultTolerance(atOnce))
 	}
 	return impact
+}
+
+// describePlannedOutages returns the sentences for a plan that restarts the given members, each of which is needed for
+// a quorum.
+func (v *View) describePlannedOutages(members []string) (sentences []string) {
+	for _, id := range members[:min(len(members), maxNamed)] {
+		sentences = append(sentences, v.describeRestartOutage(id))
+	}
+	return append(sentences, "this requires --allow-outage")
 }
 
 // describeAPIDowntime returns the sentence that names the members that restart, and how long the slowest of them was

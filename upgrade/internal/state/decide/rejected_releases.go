@@ -51,19 +51,28 @@ func (v *View) Rejected() (all []string) {
 		}
 	}
 
-	// A rollback rejects the release that it leaves (From) as soon as any member runs its target, even if it has
-	// stopped half-way.
-	leavesRelease := run.Kind == tracking.KindRollback && run.From != run.Archive.Version
-	if leavesRelease && v.AnyRuns(run.Archive.Version) {
+	if v.rollbackHasTakenEffect() {
 		all = withPast(all, run.From)
 	}
-
-	// A fleet's target that this run has set is rejected too, if no member runs it and one has rolled it back locally.
-	target := run.Fleet.Target.Version
-	if run.ID == run.Fleet.SetBy && !v.AnyRuns(target) && v.rolledBackLocally(target) {
-		all = withPast(all, target)
+	if v.ownTargetWasAbandoned() {
+		all = withPast(all, run.Fleet.Target.Version)
 	}
 	return all
+}
+
+// rollbackHasTakenEffect reports whether the run is a rollback to another version, which at least one member runs. The
+// release that it leaves is then rejected, even if the rollback has stopped halfway.
+func (v *View) rollbackHasTakenEffect() bool {
+	run := &v.Run
+	leavesRelease := run.Kind == tracking.KindRollback && run.From != run.Archive.Version
+	return leavesRelease && v.AnyRuns(run.Archive.Version)
+}
+
+// ownTargetWasAbandoned reports whether the run has set a target version for the fleet that no member runs any more,
+// and that a member has rolled back locally.
+func (v *View) ownTargetWasAbandoned() bool {
+	target := v.Run.Fleet.Target.Version
+	return v.Run.ID == v.Run.Fleet.SetBy && !v.AnyRuns(target) && v.rolledBackLocally(target)
 }
 
 // clearRejection removes every mark in r that version was rolled back or that its migration was retracted, once the

@@ -31,12 +31,8 @@ func (v *View) nextInRestart() Step {
 		return Step{Wait: slotPoll}
 	}
 
-	// The restart is overtaken by a run, which an older library version may start despite it, and by a fleet that is
-	// halted or whose database has lost a write (Rewound).
-	overtaken := v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound
-
 	// Cancel an overtaken restart, unless it is a drain whose member (the holder) is already permitted to stop.
-	if overtaken && restart.Wish != tracking.Cancel && v.Holder() == "" {
+	if v.restartIsOvertaken() && restart.Wish != tracking.Cancel && v.Holder() == "" {
 		return v.CancelRestart("a run, or a halt of the fleet")
 	}
 
@@ -61,6 +57,12 @@ func (v *View) nextInRestart() Step {
 		step.Wait = min(step.Wait, 200*time.Millisecond) // a drained member may be waiting
 	}
 	return step
+}
+
+// restartIsOvertaken reports whether something else now takes precedence over the rolling restart: a run, which an
+// older library version may start despite the restart, a halt of the fleet, or a write that its database has lost.
+func (v *View) restartIsOvertaken() bool {
+	return v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound
 }
 
 // Restarting returns a refusal while a rolling restart or a drain is in progress, and nil otherwise.
@@ -118,15 +120,8 @@ func (v View) BeginRestart(restart tracking.Restart) (*tracking.Run, error) {
 		v.fillPending(&restart)
 	}
 
-	// A restart that may cause an outage has to meet the same conditions as an upgrade.
-	risksQuorum := slices.ContainsFunc(v.indispensable(), func(id string) bool {
-		return slices.Contains(restart.Pending, id)
-	})
-	if risksQuorum || v.Fleet {
-		launch := Launch{StartOptions: api.StartOptions{AllowOutage: restart.Rules.AllowOutage}}
-		if err := v.Startable(launch); err != nil {
-			return nil, err
-		}
+	if err := v.checkRestartOutage(&restart); err != nil {
+		return nil, err
 	}
 
 	restart.Series = situation.NextSeries(v.Run.Restart, restart.ID)
@@ -135,6 +130,17 @@ func (v View) BeginRestart(restart tracking.Restart) (*tracking.Run, error) {
 	}
 	v.Run.Restart = &restart
 	return &v.Run, nil
+}
+
+// checkRestartOutage returns a refusal if restart may cause an outage, and does not meet the conditions under which an
+// upgrade could start.
+func (v *View) checkRestartOutage(restart *tracking.Restart) error {
+	isPending := func(id string) bool { return slices.Contains(restart.Pending, id) }
+	risksQuorum := slices.ContainsFunc(v.indispensable(), isPending)
+	if !risksQuorum && !v.Fleet {
+		return nil
+	}
+	return v.Startable(Launch{StartOptions: api.StartOptions{AllowOutage: restart.Rules.AllowOutage}})
 }
 
 // checkRestartOptions returns a refusal if the options of restart are invalid, or unsupported in this cluster.

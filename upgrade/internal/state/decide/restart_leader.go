@@ -81,20 +81,25 @@ func (v *View) coordinateRestartTurn(turn *tracking.Turn) Step {
 		return v.revokeRestart()
 	}
 
-	// The turn is now granted or prepared. A prepared member has asked to restart, and waits at the pre-restart gate.
 	if turn.State == tracking.Prepared {
-		if v.mustTransfer(turn.Member) {
-			return v.revokeRestart()
-		}
-		if v.viewForRestartGates(turn.Member).checkLimits(GatePreRestart, turn.Member) != nil {
-			return v.revokeRestart() // the admission gate then reports the cause
-		}
-		// Permit the restart. If an operator is to stop the member instead (Drain), the operator's request does that.
-		if !v.Run.Restart.Drain {
-			return v.moveRestart(tracking.Restarting, func(next *tracking.Turn) { next.Answer = next.Asked })
-		}
+		return v.answerRollingRestartRequest(turn)
 	}
 	return v.restartWaits(v.turnWait(*turn))
+}
+
+// answerRollingRestartRequest returns the leader's step for the prepared turn of a rolling restart or drain, whose
+// member has asked to restart. The step revokes the turn, permits the restart, or waits for the operator.
+func (v *View) answerRollingRestartRequest(turn *tracking.Turn) Step {
+	if v.mustTransfer(turn.Member) {
+		return v.revokeRestart()
+	}
+	if v.viewForRestartGates(turn.Member).checkLimits(GatePreRestart, turn.Member) != nil {
+		return v.revokeRestart() // the admission gate then reports the cause
+	}
+	if v.Run.Restart.Drain {
+		return v.restartWaits(v.turnWait(*turn)) // in a drain, the operator's request gives the permission
+	}
+	return v.moveRestart(tracking.Restarting, func(next *tracking.Turn) { next.Answer = next.Asked })
 }
 
 // finishTurn counts the member that has the turn of r as done.
@@ -138,20 +143,11 @@ func (v *View) unableToRestart(id string) bool {
 
 // nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.
 func (v View) nextToRestart() (member string, firstRefusal *tracking.Waiting) {
-	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.unableToRestart)
-
-	// The leader goes last, unless its turn only confirms that it runs its installed file.
-	if i := slices.Index(due, v.Self); i >= 0 && !v.Local.Restart.UpToDate {
-		due = slices.Delete(due, i, i+1)
-		due = append(due, v.Self)
-	}
+	due := v.pendingInRestartOrder()
 
 	v.outageCache = &outage{} // the gates scan the members only once; v is a copy
 	for _, id := range due {
-		// The leader (this member) overtakes a refused member only if that member waits for the leader to become
-		// healthy.
-		overtakes := id == v.Self && firstRefusal != nil
-		if overtakes && !slices.Contains(firstRefusal.Because, v.Self) {
+		if id == v.Self && !v.leaderMayRestartDespite(firstRefusal) {
 			break
 		}
 
@@ -164,6 +160,23 @@ func (v View) nextToRestart() (member string, firstRefusal *tracking.Waiting) {
 		}
 	}
 	return "", firstRefusal
+}
+
+// pendingInRestartOrder returns the pending members that are able to restart. The leader, which is the local member,
+// goes last, unless its turn only confirms that it runs its installed file.
+func (v *View) pendingInRestartOrder() []string {
+	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.unableToRestart)
+	if i := slices.Index(due, v.Self); i >= 0 && !v.Local.Restart.UpToDate {
+		due = slices.Delete(due, i, i+1)
+		due = append(due, v.Self)
+	}
+	return due
+}
+
+// leaderMayRestartDespite reports whether the leader, which is the local member, may restart although an earlier member
+// got refusal, which may be nil. The leader overtakes only a member that waits for it to become healthy.
+func (v *View) leaderMayRestartDespite(refusal *tracking.Waiting) bool {
+	return refusal == nil || slices.Contains(refusal.Because, v.Self)
 }
 
 // grantRestart returns the leader's step between the turns of a rolling restart. It refreshes the pending members,

@@ -111,8 +111,13 @@ func (v *View) ownRestart(turn tracking.Turn) Step {
 		return Step{Do: ActRestart}
 	}
 
-	// The permission is for a request that this process has withdrawn, so the turn ends or starts over.
-	if restart.Wish == tracking.Cancel {
+	return v.handleLapsedRestartPermission(turn)
+}
+
+// handleLapsedRestartPermission returns the local member's step if its turn in a rolling restart permits a request that
+// the member has withdrawn. The turn ends or starts over.
+func (v *View) handleLapsedRestartPermission(turn tracking.Turn) Step {
+	if v.Run.Restart.Wish == tracking.Cancel {
 		return v.revokeRestart()
 	}
 	if turn.Attempt >= MaxAttempts {
@@ -267,10 +272,7 @@ func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *tracking.Run 
 // afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn, and marks the
 // turn as accepted once it has stayed ready.
 func (v *View) afterRestart(turn tracking.Turn) Step {
-	// A wrong binary or repeated exits fail a rolling restart. They never fail a drain, during which the operator may
-	// have installed another package. A failed drain would also end its reservation, and let a second member stop.
-	mayFail := !v.Run.Restart.Drain
-
+	mayFail := v.newProcessMayFailRestart()
 	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
 	if mayFail && turn.Digest != v.Local.Digest && !runsFleetTarget {
 		cause := v.Self + " started another binary, of version " + v.Local.Version
@@ -302,10 +304,16 @@ func (v *View) afterRestart(turn tracking.Turn) Step {
 	return v.awaitReadyAfterRestart(turn)
 }
 
+// newProcessMayFailRestart reports whether a wrong binary or repeated exits fail the restart in progress. They never
+// fail a drain, during which the operator may have installed another package. A failed drain would also end its
+// reservation, and let a second member stop.
+func (v *View) newProcessMayFailRestart() bool {
+	return !v.Run.Restart.Drain
+}
+
 // awaitReadyAfterRestart returns the step of a new process that has announced itself in its turn of a rolling restart,
 // and is not accepted yet.
 func (v *View) awaitReadyAfterRestart(turn tracking.Turn) Step {
-	restart := v.Run.Restart
 	local := &v.Local.Restart
 
 	// Accept this process once it has been ready for MinHealthy, and no old process stands by to take over.
@@ -313,9 +321,7 @@ func (v *View) awaitReadyAfterRestart(turn tracking.Turn) Step {
 		return v.moveRestart(tracking.Accepted, func(*tracking.Turn) {})
 	}
 
-	// turn.Confirm is this process's time limit, and Replayed the time that it has spent on a log replay that advances.
-	// Double the limit whenever the replay has used half of it, up to MemberTimeout.
-	if 2*local.Replayed > turn.Confirm && turn.Confirm < restart.Rules.MemberTimeout {
+	if v.replayNeedsMoreTime(turn) {
 		return v.editRestart(func(r *tracking.Restart) {
 			r.Turn.Confirm = min(2*turn.Confirm, r.Rules.MemberTimeout)
 		})
@@ -330,6 +336,13 @@ func (v *View) awaitReadyAfterRestart(turn tracking.Turn) Step {
 	step := v.reportWait(turn, local.Obstacle)
 	step.Wait = 250 * time.Millisecond
 	return step
+}
+
+// replayNeedsMoreTime reports whether the time limit of the new process (turn.Confirm) should be extended, because a
+// log replay that advances has used half of it. The limit never exceeds MemberTimeout.
+func (v *View) replayNeedsMoreTime(turn tracking.Turn) bool {
+	halfUsed := 2*v.Local.Restart.Replayed > turn.Confirm
+	return halfUsed && turn.Confirm < v.Run.Restart.Rules.MemberTimeout
 }
 
 // GivesUpRestart reports whether to stop waiting for the new local process of a rolling restart: the restart is

@@ -100,8 +100,8 @@ func (v *View) unjustifiedExclusions(excluded, unable []string) []string {
 	return slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
 }
 
-// refuseBlockedRollback returns one refusal for blocking, the refusals of the members that cannot roll back and are not
-// in excluded. anyRollsBack means that some other member can roll back.
+// refuseBlockedRollback merges several refusals into one. Each entry of blocking is that of a member that cannot roll
+// back, and is not listed in excluded. anyRollsBack means that some other member can roll back.
 func refuseBlockedRollback(blocking []*api.Refusal, excluded []string, anyRollsBack bool) *api.Refusal {
 	first := blocking[0]
 	if !LacksTarget(first.Reason) {

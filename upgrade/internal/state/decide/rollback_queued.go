@@ -108,22 +108,26 @@ func (v *View) startQueuedRollback() Step {
 	}
 	v.NoteTrouble(&rollback, v.Alarms(nil))
 
-	if !v.cancelledBeforeAnyChange() {
+	if v.cancelledBeforeAnyChange() {
+		v.finishUntouchedRollback(&rollback)
+	} else {
 		rollback.Add(v.Now, "", "run.started", StartLine(&rollback))
-		return writeRun(rollback)
 	}
+	return writeRun(rollback)
+}
 
-	// No member was upgraded, so the rollback finishes immediately.
+// finishUntouchedRollback marks a new rollback as finished, because the cancelled run has upgraded no member.
+func (v *View) finishUntouchedRollback(rollback *tracking.Run) {
+	target := rollback.Archive.Version
 	rollback.Status = tracking.Finished
 	rollback.Phase = PhaseUntouched
 	rollback.Ended = v.Now
 	rollback.LastState = "done"
-	rollback.FinalState = "finished: cancelled before any member was upgraded: all run " + request.To
+	rollback.FinalState = "finished: cancelled before any member was upgraded: all run " + target
 	if v.Standalone() {
-		rollback.FinalState = "finished: cancelled before the server was upgraded: it runs " + request.To
+		rollback.FinalState = "finished: cancelled before the server was upgraded: it runs " + target
 	}
 	rollback.Add(v.Now, "", "run.finished", rollback.FinalState)
-	return writeRun(rollback)
 }
 
 // PhaseUntouched is the phase of a rollback that had nothing to undo.

@@ -33,9 +33,7 @@ func (v *View) LeadsForward(to string) bool {
 		return false // it continues the recorded rollback
 	}
 
-	// Repeating a lost rollback never counts, even if machines with old images have joined since.
-	lost := v.lostRollback()
-	if to == lost.BackTo && v.precedes(to, lost.Version) && v.AnyRuns(to) {
+	if v.repeatsLostRollback(to) {
 		return false
 	}
 
@@ -50,6 +48,13 @@ func (v *View) LeadsForward(to string) bool {
 	}
 
 	return v.isNewerThanRunning(to)
+}
+
+// repeatsLostRollback reports whether a rollback to version to repeats one that the fleet's database has lost. That is
+// a step back, even if machines with still older images have joined since.
+func (v *View) repeatsLostRollback(to string) bool {
+	lost := v.lostRollback()
+	return to == lost.BackTo && v.precedes(to, lost.Version) && v.AnyRuns(to)
 }
 
 // isNewerThanRunning reports whether the version to is newer than some member's version, and older than none.

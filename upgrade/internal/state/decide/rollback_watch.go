@@ -43,15 +43,8 @@ func undoesFinished(r *tracking.Run) bool { return ranLast(r) != "" && ranLast(r
 func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 	previous := &v.Run // the run that the rollback replaces
 
-	// A mark is set by storing the ID of the run to which it applies.
 	if rollback.RetryOf != "" && rollback.RetryOf == previous.ID {
-		// A retry inherits the marks of the earlier attempt.
-		if previous.Troubled == previous.ID {
-			rollback.Troubled = rollback.ID
-		}
-		if previous.Damaged == previous.ID {
-			rollback.Damaged = rollback.ID
-		}
+		inheritTroubleMarks(rollback, previous)
 	} else if isFailedUpgradeTo(previous, rollback.From) {
 		rollback.Troubled = rollback.ID
 	}
@@ -66,6 +59,17 @@ func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 	if previous.NoRollback != "" && previous.NoRollbackOf == rollback.RollbackOf {
 		rollback.NoRollback = previous.NoRollback
 		rollback.NoRollbackOf = previous.NoRollbackOf
+	}
+}
+
+// inheritTroubleMarks marks retry as Troubled and as Damaged if the earlier attempt was. A run has such a mark if the
+// field holds the run's own ID.
+func inheritTroubleMarks(retry, earlier *tracking.Run) {
+	if earlier.Troubled == earlier.ID {
+		retry.Troubled = retry.ID
+	}
+	if earlier.Damaged == earlier.ID {
+		retry.Damaged = retry.ID
 	}
 }
 

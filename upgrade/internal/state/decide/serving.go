@@ -57,14 +57,7 @@ func (v *View) notServing(m cluster.Member) string {
 
 // MembersServing returns the check that counts the serving members of a fleet, and warns if too few serve.
 func (v *View) MembersServing() api.Check {
-	// Build just enough of a status for CountServing. Every member is marked as Healthy, so that only NotServing
-	// decides: it already has a reason for an unhealthy member.
-	status := api.Status{Fleet: v.StatusFleet()}
-	for _, m := range v.Members {
-		member := api.StatusMember{ID: string(m.ID), Healthy: true, NotServing: v.notServing(m)}
-		status.Members = append(status.Members, member)
-	}
-	serving := situation.CountServing(&status)
+	serving := situation.CountServing(v.statusForServingCount())
 
 	check := api.Check{
 		ID:        api.CheckServing,
@@ -84,6 +77,17 @@ func (v *View) MembersServing() api.Check {
 		check.Fix.Text = "run status for the next steps"
 	}
 	return check
+}
+
+// statusForServingCount returns just enough of a status for situation.CountServing. Every member is marked as Healthy,
+// so that only NotServing decides: it already has a reason for an unhealthy member.
+func (v *View) statusForServingCount() *api.Status {
+	status := api.Status{Fleet: v.StatusFleet()}
+	for _, m := range v.Members {
+		member := api.StatusMember{ID: string(m.ID), Healthy: true, NotServing: v.notServing(m)}
+		status.Members = append(status.Members, member)
+	}
+	return &status
 }
 
 // CostOfStop describes the outage that begins if the local member stops now, or returns "" if the others can spare it.
@@ -131,9 +135,7 @@ func (v *View) serves(member cluster.Member) bool {
 		return false
 	}
 
-	// The heartbeats of a member that vanished in its turn may return before the report of its new process.
-	lostInThisRun := id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working
-	if lostInThisRun && v.runningVersion(id) != v.Run.Archive.Version {
+	if v.vanishedAndNotReportedBack(id) {
 		return false
 	}
 
@@ -145,4 +147,11 @@ func (v *View) serves(member cluster.Member) bool {
 		return false
 	}
 	return !v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
+}
+
+// vanishedAndNotReportedBack reports whether member id vanished in its turn of the current run, and has not reported
+// the new version since. Its heartbeats may return before that report, and do not show that it serves.
+func (v *View) vanishedAndNotReportedBack(id string) bool {
+	lostInThisRun := id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working
+	return lostInThisRun && v.runningVersion(id) != v.Run.Archive.Version
 }
