@@ -151,8 +151,18 @@ func (g *gate) pause(ctx context.Context) error {
 		return nil // a closed listener accepts nothing anyway
 	}
 
-	// Wait for the interrupted calls to return, unless SetDeadline has failed.
-	for err == nil {
+	if err == nil {
+		err = g.awaitInterruptedAccepts(ctx)
+	}
+	if err != nil {
+		g.resume()
+	}
+	return err
+}
+
+// awaitInterruptedAccepts waits until no goroutine is in the underlying Accept. It fails if ctx ends first.
+func (g *gate) awaitInterruptedAccepts(ctx context.Context) error {
+	for {
 		g.mu.Lock()
 		accepting := g.accepting
 		change := g.change
@@ -160,16 +170,13 @@ func (g *gate) pause(ctx context.Context) error {
 		if accepting == 0 {
 			return nil
 		}
+
 		select {
 		case <-change:
 		case <-ctx.Done():
-			err = context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 	}
-
-	// Either SetDeadline has failed, or ctx has ended.
-	g.resume()
-	return err
 }
 
 // resume lets a paused listener accept again.

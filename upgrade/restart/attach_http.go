@@ -74,6 +74,14 @@ func (s *Sockets) Attach(srv *http.Server) error {
 		s.h2c.Store(true)
 	}
 
+	s.wrapConnState(srv, internal)
+	s.wrapConnContext(srv)
+	return nil
+}
+
+// wrapConnState makes srv report the states of its connections to s, and then to the application's own ConnState hook.
+// internal marks one of the library's own servers.
+func (s *Sockets) wrapConnState(srv *http.Server, internal bool) {
 	appConnState := srv.ConnState
 	srv.ConnState = func(c net.Conn, state http.ConnState) {
 		s.connState(c, state, internal)
@@ -81,7 +89,11 @@ func (s *Sockets) Attach(srv *http.Server) error {
 			appConnState(c, state)
 		}
 	}
+}
 
+// wrapConnContext makes srv pass each connection's context through s.connContext, after the application's own
+// ConnContext hook.
+func (s *Sockets) wrapConnContext(srv *http.Server) {
 	appConnContext := srv.ConnContext
 	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		if appConnContext != nil {
@@ -92,7 +104,6 @@ func (s *Sockets) Attach(srv *http.Server) error {
 		}
 		return s.connContext(ctx, c)
 	}
-	return nil
 }
 
 // connContext is the ConnContext hook of an attached server. It adds the tracker of c, which may be nil, to ctx.
@@ -211,14 +222,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.s.asksToClose(r) {
 		w.Header().Set("Connection", "close")
 		if t != nil {
-			t.closeHeaderSet.Store(true)
-
-			// The client counts as asked to disconnect only if its request had not announced that anyway (r.Close).
-			// The first time, wake the drain.
-			if !r.Close && !t.askedToClose.Load() {
-				t.askedToClose.Store(true)
-				h.s.notify()
-			}
+			h.s.noteCloseHeader(t, r)
 		}
 	}
 
@@ -228,6 +232,16 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Method == "PRI" && t != nil && !t.h2c.Load() { // the client speaks HTTP/2, and the server does not
 		h.s.meter.Drop(traffic.Plain)
+	}
+}
+
+// noteCloseHeader records that the response to r, on the connection t, carries Connection: close. The client counts as
+// asked to disconnect only if r had not announced that anyway. The first such response wakes the drain.
+func (s *Sockets) noteCloseHeader(t *tracker, r *http.Request) {
+	t.closeHeaderSet.Store(true)
+	if !r.Close && !t.askedToClose.Load() {
+		t.askedToClose.Store(true)
+		s.notify()
 	}
 }
 

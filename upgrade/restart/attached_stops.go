@@ -90,14 +90,18 @@ func (s *Sockets) runStops(ctx context.Context) error {
 			s.closeAll((*tracker).opaque)
 		}
 
-		// Warn if connections had to be closed, unless CloseAfter asks for that or this is a hand-over (linger is set).
-		closed := s.long.closed.Load() - closedBefore
-		if closed > 0 && s.c.CloseAfter == 0 && s.stops.linger == nil {
-			s.c.Logger.Warn("restart: connections were still open after their server stopped, "+
-				"and were closed; set CloseAfter to limit how long clients wait for that", "connections", closed)
-		}
+		s.warnOfClosedAfterStop(s.long.closed.Load() - closedBefore)
 	})
 	return s.stops.err
+}
+
+// warnOfClosedAfterStop logs the number of connections that outlasted their stop functions and had to be closed. It
+// logs nothing if that is expected: with CloseAfter, or in a hand-over.
+func (s *Sockets) warnOfClosedAfterStop(closed int64) {
+	if closed > 0 && s.c.CloseAfter == 0 && s.stops.linger == nil {
+		s.c.Logger.Warn("restart: connections were still open after their server stopped, "+
+			"and were closed; set CloseAfter to limit how long clients wait for that", "connections", closed)
+	}
 }
 
 // runStop calls one stop function, and waits for it and for the connections of closed listeners. After the grace period
@@ -123,18 +127,22 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 		s.closeAll(func(t *tracker) bool { return orphaned(t) || hijacked(t) })
 	}
 
+	if !stopReturnsInTime(ctx, returned) {
+		return fmt.Errorf("restart: a stop function of the server has not returned, and is abandoned: %w",
+			context.Cause(ctx))
+	}
+	return err
+}
+
+// stopReturnsInTime waits until a stop function has closed the channel returned, and reports whether it has. Once ctx
+// ends, the function gets only stopGrace more to react.
+func stopReturnsInTime(ctx context.Context, returned chan struct{}) bool {
 	select {
 	case <-returned:
-		return err
+		return true
 	case <-ctx.Done():
+		return closedWithin(returned, stopGrace)
 	}
-
-	// Give the function a moment to react to the end of ctx.
-	if closedWithin(returned, stopGrace) {
-		return err
-	}
-	return fmt.Errorf("restart: a stop function of the server has not returned, and is abandoned: %w",
-		context.Cause(ctx))
 }
 
 // awaitClients waits until all connections that awaited selects have closed. If returned is not nil, it also waits for

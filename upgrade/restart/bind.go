@@ -68,32 +68,48 @@ func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// Look for a blocker among all sockets of the previous binary, even those closed since or lent to the watchdog.
-	blocks := func(h *inheritedFile) bool { return h.blocks(network, want) }
-	blocker := slices.IndexFunc(s.received, blocks)
-	if blocker < 0 {
-		return false, nil
-	}
-
-	// Close nothing if the application has requested a blocking socket (s.held), and still has it open.
-	blocksAndInUse := func(h *heldFile) bool { return h.from != nil && blocks(h.from) && descriptor(h.conn) >= 0 }
-	if slices.ContainsFunc(s.held, blocksAndInUse) {
+	blocker := s.receivedBlocker(network, want)
+	if blocker == nil || s.applicationUsesBlocker(network, want) {
 		return false, nil
 	}
 	if s.parent != nil {
 		return false, fmt.Errorf("the previous process still listens on %s, "+
-			"so no hand-over can change that address: restart the server first", s.received[blocker].addr)
+			"so no hand-over can change that address: restart the server first", blocker.addr)
 	}
 
-	// Close the blocking sockets that the application has not requested.
+	s.closeUnrequestedBlockers(network, want)
+	return true, nil
+}
+
+// receivedBlocker returns a socket of the previous binary that keeps addr from being bound, or nil. It also considers
+// those that have been closed since, or were lent to the watchdog. s.mu must be held.
+func (s *Sockets) receivedBlocker(network string, addr netip.AddrPort) *inheritedFile {
+	for _, h := range s.received {
+		if h.blocks(network, addr) {
+			return h
+		}
+	}
+	return nil
+}
+
+// applicationUsesBlocker reports whether the application has requested an inherited socket that keeps addr from being
+// bound, and still has it open. s.mu must be held.
+func (s *Sockets) applicationUsesBlocker(network string, addr netip.AddrPort) bool {
+	return slices.ContainsFunc(s.held, func(h *heldFile) bool {
+		return h.from != nil && h.from.blocks(network, addr) && descriptor(h.conn) >= 0
+	})
+}
+
+// closeUnrequestedBlockers closes and forgets the inherited sockets that keep addr from being bound, and that the
+// application has not requested. s.mu must be held.
+func (s *Sockets) closeUnrequestedBlockers(network string, addr netip.AddrPort) {
 	s.inherited = slices.DeleteFunc(s.inherited, func(h *inheritedFile) bool {
-		if blocks(h) {
+		if h.blocks(network, addr) {
 			h.close()
 			return true
 		}
 		return false
 	})
-	return true, nil
 }
 
 // isStaleSocketFile reports whether path is the file of a Unix socket that no longer has a listener.

@@ -17,16 +17,7 @@ func (s *Sockets) withPipes(list []children.Child) (piped []children.Child) {
 		return nil
 	}
 
-	// staysOpen gets an entry for each of our pipes. A pipe may have several descriptors, and stays open if any of them
-	// lacks close-on-exec, as the server's own standard output does.
-	staysOpen := map[fileID]bool{}
-	for _, fd := range s.unpassedFDs(unix.S_IFIFO) {
-		id, _ := statOf(fd)
-		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
-		if err == nil {
-			staysOpen[id] = staysOpen[id] || flags&unix.FD_CLOEXEC == 0
-		}
-	}
+	staysOpen := s.pipesStayingOpen()
 	willClose := func(id fileID) bool {
 		stays, isOurs := staysOpen[id]
 		return isOurs && !stays
@@ -38,6 +29,21 @@ func (s *Sockets) withPipes(list []children.Child) (piped []children.Child) {
 		}
 	}
 	return piped
+}
+
+// pipesStayingOpen reports, for each pipe of this process, whether it stays open in a restart. A pipe may have several
+// descriptors, and stays open if any of them lacks close-on-exec, as the server's own standard output does.
+func (s *Sockets) pipesStayingOpen() map[fileID]bool {
+	staysOpen := map[fileID]bool{}
+	for _, fd := range s.unpassedFDs(unix.S_IFIFO) {
+		id, _ := statOf(fd)
+		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
+		if err == nil {
+			survivesExec := flags&unix.FD_CLOEXEC == 0
+			staysOpen[id] = staysOpen[id] || survivesExec
+		}
+	}
+	return staysOpen
 }
 
 // pipesOf returns the pipes that the process pid has open, or none if /proc hides them.

@@ -91,14 +91,19 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 
 	s.closeFrozen() // the drain may have ended with requests in flight
 
-	// A rollback proceeds even after a timeout, so record how much work is unfinished: requests in flight, partly
-	// transferred ones (Half), busy connections whose requests are invisible (Unattached), and connections already cut.
-	if cutoff.InRollback(ctx) {
-		left := s.busyError()
-		cutoff.Unfinished(ctx).Store(int64(len(left.Requests)+left.Half+left.Unattached) + s.long.cut.Load())
+	if cutoff.InRollback(ctx) { // a rollback proceeds even after a timeout
+		unfinished := s.countUnfinishedWork()
+		cutoff.Unfinished(ctx).Store(unfinished)
 	}
 	d.waited = time.Since(d.begun)
 	return undo, nil
+}
+
+// countUnfinishedWork counts what a drain leaves unfinished: requests in flight, partly transferred ones, busy
+// connections whose requests are invisible, and connections that it has already cut.
+func (s *Sockets) countUnfinishedWork() int64 {
+	left := s.busyError()
+	return int64(len(left.Requests)+left.Half+left.Unattached) + s.long.cut.Load()
 }
 
 // drainOrForcePause performs the steps of a drain. If they fail in a rollback, it only makes sure that the server has
@@ -139,11 +144,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	s.hasWaiter.Store(true) // from now on, a change of any connection wakes s.await
 	defer s.hasWaiter.Store(false)
 
-	// Begin the lame-duck period, in which every response asks its HTTP/1 client to disconnect.
-	s.lameDuck.Store(true)
-	s.mu.Lock()
-	close(s.lameDuckBegun)
-	s.mu.Unlock()
+	s.announceLameDuck()
 
 	lameDuck := max(0, s.c.LameDuck)
 	drainBound := s.c.DrainBound
@@ -153,15 +154,8 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	}
 
 	// Step 1: keep serving until the existing clients have been asked to disconnect, or the time for that is up.
-	err := s.await(ctx, time.Now().Add(lameDuck), func() (bool, int64) {
-		// Poll, because the result depends on request ages.
-		return s.countKeepAlive(existing) == 0, s.now() + int64(ageScanInterval)
-	})
-	if err != nil && !errors.Is(err, errBound) { // errBound only means that the time is up
+	if err := s.serveAsLameDuck(ctx, existing, lameDuck); err != nil {
 		return err
-	}
-	if err := lameduck.AwaitEnd(ctx); err != nil {
-		return fmt.Errorf("restart: drain: %w", err)
 	}
 
 	// Step 2: stop accepting, unless a long transfer would make the drain fail.
@@ -174,6 +168,31 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 
 	// Step 3: let the requests in flight finish.
 	return s.awaitRequests(ctx, d, time.Now().Add(drainBound))
+}
+
+// announceLameDuck begins the lame-duck period, in which every response asks its HTTP/1 client to disconnect.
+func (s *Sockets) announceLameDuck() {
+	s.lameDuck.Store(true)
+	s.mu.Lock()
+	close(s.lameDuckBegun)
+	s.mu.Unlock()
+}
+
+// serveAsLameDuck waits, for at most limit, until the clients of the existing connections have been asked to
+// disconnect. It then waits for the end of any lame-duck period that ctx carries.
+func (s *Sockets) serveAsLameDuck(ctx context.Context, existing []*tracker, limit time.Duration) error {
+	err := s.await(ctx, time.Now().Add(limit), func() (bool, int64) {
+		// Poll, because the result depends on request ages.
+		return s.countKeepAlive(existing) == 0, s.now() + int64(ageScanInterval)
+	})
+	if err != nil && !errors.Is(err, errBound) { // errBound only means that the time is up
+		return err
+	}
+
+	if err := lameduck.AwaitEnd(ctx); err != nil {
+		return fmt.Errorf("restart: drain: %w", err)
+	}
+	return nil
 }
 
 // awaitRequests performs the last step of Drain: it waits until bound for the requests in flight.
@@ -197,10 +216,15 @@ func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) 
 		}
 	}
 
-	// The time is up. If no request is left, wait until the drain can stop reading from the connections that have just
-	// become idle.
+	return s.endOverdueDrain(ctx, d)
+}
+
+// endOverdueDrain ends a drain whose time is up. It returns a *BusyError if work remains, unless CutRequests is set.
+func (s *Sockets) endOverdueDrain(ctx context.Context, d *drain) error {
+	// If no request is left, wait until the drain can stop reading from the connections that have just become idle.
 	busy, _, _, _ := s.settle(d.overdue)
 	if busy == 0 {
+		scan := func() (bool, int64) { return s.drainConnections(d) }
 		err := s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), scan)
 		if !errors.Is(err, errBound) {
 			return err // nil if the drain is complete
@@ -243,7 +267,7 @@ var errBound = errors.New("bound")
 // scan's second result names (a value of s.now, or 0 for none). await returns errBound if bound passes first, and
 // another error if ctx ends.
 func (s *Sockets) await(ctx context.Context, bound time.Time, scan func() (bool, int64)) error {
-	var sleepOwed time.Duration
+	var pacer scanPacer
 	for {
 		begun := time.Now()
 		finished, nextScan := scan()
@@ -262,22 +286,34 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, scan func() (bool,
 
 		select {
 		case <-s.changed:
-			// Connections may change constantly. To leave the CPU to the requests, each scan owes a sleep in proportion
-			// to its duration, less the time that has passed since it began.
-			sleepOwed = max(0, sleepOwed+scanRestFactor*scanTime-time.Since(begun))
-
-			// Short sleeps are saved up, because a timer for less than a millisecond may take a whole one.
-			if sleepOwed >= time.Millisecond {
-				if err := sleepContext(ctx, sleepOwed); err != nil {
-					return err
-				}
-				sleepOwed = 0
+			if err := pacer.rest(ctx, begun, scanTime); err != nil {
+				return err
 			}
 		case <-time.After(max(timeout, minScanInterval)):
 		case <-ctx.Done():
 			return fmt.Errorf("restart: drain: %w", context.Cause(ctx))
 		}
 	}
+}
+
+// A scanPacer leaves the CPU to the requests while connections change constantly, by sleeping between a drain's scans.
+type scanPacer struct {
+	sleepOwed time.Duration
+}
+
+// rest sleeps after a scan that began at begun and took scanTime. Each scan owes a sleep in proportion to its duration,
+// less the time that has passed since it began.
+func (p *scanPacer) rest(ctx context.Context, begun time.Time, scanTime time.Duration) error {
+	p.sleepOwed = max(0, p.sleepOwed+scanRestFactor*scanTime-time.Since(begun))
+	if p.sleepOwed < time.Millisecond {
+		return nil // save it up, because a shorter timer may take a whole millisecond
+	}
+
+	if err := sleepContext(ctx, p.sleepOwed); err != nil {
+		return err
+	}
+	p.sleepOwed = 0
+	return nil
 }
 
 // poll calls done, with growing delays, until it returns true. It returns false if ctx ends first. Unlike await, it is

@@ -45,34 +45,36 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, appManaged int, nextPas
 func (s *Sockets) countKeepAlive(list []*tracker) (n int) {
 	now := s.now()
 	for _, t := range list {
-		if isClosed(t.closed) {
-			continue
+		if s.awaitsCloseHeader(t, now) {
+			n++
 		}
-		verdict, _, _ := t.judge(now)
-		if t.askedToClose.Load() || verdict == appOwned {
-			continue
-		}
-
-		// HTTP/2 connections are asked only after accepting has paused.
-		if t.proto.Load() == http2Proto {
-			continue
-		}
-
-		// A hijacked or non-HTTP connection with a grace period is closed in another way.
-		graceEnd, _ := s.graceEnd(t, verdict, s.long.leftToStop.Load())
-		if graceEnd > 0 && t.opaque() {
-			continue
-		}
-
-		// A long-running request delays the next one, whose response would carry the header.
-		oldest := t.oldestRequestStart()
-		if !oldest.IsZero() && time.Since(oldest) > s.c.Quiet {
-			continue
-		}
-
-		n++
 	}
 	return n
+}
+
+// awaitsCloseHeader reports whether the connection t has not been sent Connection: close, but may soon get a response
+// with that header.
+func (s *Sockets) awaitsCloseHeader(t *tracker, now int64) bool {
+	if isClosed(t.closed) {
+		return false
+	}
+	verdict, _, _ := t.judge(now)
+	if t.askedToClose.Load() || verdict == appOwned {
+		return false
+	}
+	if t.proto.Load() == http2Proto {
+		return false // HTTP/2 connections are asked only after accepting has paused
+	}
+
+	graceEnd, _ := s.graceEnd(t, verdict, s.long.leftToStop.Load())
+	if graceEnd > 0 && t.opaque() {
+		return false // a hijacked or non-HTTP connection is closed when its grace period ends
+	}
+
+	// A long-running request delays the next one, whose response would carry the header.
+	oldest := t.oldestRequestStart()
+	hasLongRequest := !oldest.IsZero() && time.Since(oldest) > s.c.Quiet
+	return !hasLongRequest
 }
 
 // countConns counts the connections that would be lost if the process exited now: idle ones, those with a request in

@@ -143,21 +143,26 @@ func (c *classifier) classifyResponse(h http.Header, flushed bool) responseKind 
 		return ordinary // even if it is flushed
 	}
 
-	// Events count as a stream once they are flushed, or earlier if the client has asked for them.
 	if contentType == eventStreamType && c.method == http.MethodGet {
 		if flushed {
 			return eventStream
 		}
-		c.askToReconnect(h) // the header can still be changed
-		if c.asked {
-			return eventStream
-		}
-		return ordinary
+		return c.classifyUnflushedEvents(h)
 	}
 
 	// Any other response is a stream only once it is flushed, and only if the client or its type suggests that.
 	if flushed && (c.asked || isStreamingType(contentType)) {
 		return stream
+	}
+	return ordinary
+}
+
+// classifyUnflushedEvents returns the kind of a response with server-sent events that is not flushed yet: it is a
+// stream only if the client has asked for events. Its header h can still be changed, and is passed to askToReconnect.
+func (c *classifier) classifyUnflushedEvents(h http.Header) responseKind {
+	c.askToReconnect(h)
+	if c.asked {
+		return eventStream
 	}
 	return ordinary
 }

@@ -139,14 +139,20 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSign
 		return err
 	}
 
+	return s.start.Exec(path, dir, execEnv(&state, managerNames))
+}
+
+// execEnv returns the environment that passes state to the new binary of an exec. It announces the service manager's
+// sockets, which have the given names, in the same variables as the manager does.
+func execEnv(state *inheritedState, managerNames []string) []string {
 	env := append(environ(), state.variable())
-	if len(managerNames) > 0 { // announce the service manager's sockets in the same variables as the manager does
-		env = append(env,
-			listenPID+"="+strconv.Itoa(os.Getpid()),
-			listenFDs+"="+strconv.Itoa(len(managerNames)),
-			listenNames+"="+strings.Join(managerNames, ":"))
+	if len(managerNames) == 0 {
+		return env
 	}
-	return s.start.Exec(path, dir, env)
+	return append(env,
+		listenPID+"="+strconv.Itoa(os.Getpid()),
+		listenFDs+"="+strconv.Itoa(len(managerNames)),
+		listenNames+"="+strings.Join(managerNames, ":"))
 }
 
 // keptDescriptors records the descriptors that stay open across an exec, so that a failed exec can be undone.

@@ -142,17 +142,9 @@ func (h *handOver) attempt(ctx context.Context, path string) error {
 		return err
 	}
 
-	// The Begin hook returns a context that ends when this process must stop early.
-	stopFromHook := context.Background()
-	if h.hooks.Begin != nil {
-		// standbyWork counts the work that this process still has while it stands by to replace a failed successor.
-		stopFromHook, err = h.hooks.Begin(h.standbyWork)
-		if err != nil {
-			return err
-		}
+	if err := h.beginStandby(); err != nil {
+		return err
 	}
-	h.stopEarly, h.requestStop = context.WithCancelCause(stopFromHook)
-	h.urgent, h.hurry = context.WithCancel(context.Background()) // hurry shortens the grace period
 
 	h.unshare = h.s.shareFiles()
 	stats.KeepsServing = h.offersToServe()
@@ -181,23 +173,48 @@ func (h *handOver) attempt(ctx context.Context, path string) error {
 	})
 }
 
+// beginStandby calls the Begin hook, if there is one, and creates the two contexts that cut this process's remaining
+// work short: h.stopEarly, which the hook or h.requestStop ends, and h.urgent, which h.hurry ends.
+func (h *handOver) beginStandby() error {
+	stopFromHook := context.Background()
+	if h.hooks.Begin != nil {
+		var err error
+		stopFromHook, err = h.hooks.Begin(h.standbyWork)
+		if err != nil {
+			return err
+		}
+	}
+
+	h.stopEarly, h.requestStop = context.WithCancelCause(stopFromHook)
+	h.urgent, h.hurry = context.WithCancel(context.Background())
+	return nil
+}
+
 // prepare gets this process ready for the start of its successor, and sets h.undo. It returns the statistics of the
 // drain, if it has performed one.
 func (h *handOver) prepare(ctx context.Context) (stats predecessor, err error) {
-	s := h.s
-
-	// With nothing to release, both processes can run at once, and this one keeps serving for now. beginDrain only
-	// registers the drain that follows once the successor is ready.
 	if h.c.Release == nil {
-		h.drain, h.gates, err = s.beginDrain(s.stops.attached())
-		if err != nil {
-			return predecessor{}, err
-		}
-		h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
-		return predecessor{}, nil
+		return predecessor{}, h.registerLaterDrain()
 	}
+	return h.drainAndRelease(ctx)
+}
 
-	// Otherwise the requests must finish before their resources are released.
+// registerLaterDrain registers the drain that follows once the successor is ready, and sets h.undo. This process keeps
+// serving until then, since with nothing to release both processes can run at once.
+func (h *handOver) registerLaterDrain() (err error) {
+	s := h.s
+	h.drain, h.gates, err = s.beginDrain(s.stops.attached())
+	if err != nil {
+		return err
+	}
+	h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
+	return nil
+}
+
+// drainAndRelease lets the requests finish, and then releases the resources that the successor needs. It sets h.undo,
+// and returns the statistics of the drain.
+func (h *handOver) drainAndRelease(ctx context.Context) (stats predecessor, err error) {
+	s := h.s
 	const stopFollows = false
 	h.undo, err = s.runDrain(ctx, stopFollows)
 	if err != nil {
@@ -353,8 +370,13 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, why)
 	}
 
-	// Take back the files and resources, and only then the clients.
 	h.unshare(restoreSocketFiles)
+	return h.resumeAfterAbort(ctx, err)
+}
+
+// resumeAfterAbort takes back the released resources, and only then the clients. It returns err, the failure of the
+// hand-over, extended by whether this process serves again.
+func (h *handOver) resumeAfterAbort(ctx context.Context, err error) error {
 	if h.released {
 		failure := h.s.reacquireCalls.Call(context.WithoutCancel(ctx), cutoff.Reacquire, h.c.Reacquire)
 		if failure != nil {

@@ -86,15 +86,8 @@ func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 			continue
 		}
 
-		// The library's own lock and a deleted file are no obstacle.
 		name, _ := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
-		if filepath.Base(name) == linger.From(ctx).OwnLock || strings.HasSuffix(name, " (deleted)") {
-			continue
-		}
-
-		// A lock on part of a file counts only if it persists, since it may belong to a transaction.
-		wholeFile := strings.HasSuffix(lock, " 0 EOF")
-		if wholeFile || lockPersists(ctx, fd, lock) {
+		if lockBlocksSuccessor(ctx, fd, name, lock) {
 			list = append(list, fixable{
 				error: fmt.Errorf("the server has locked %s, so the new process of a hand-over cannot", name),
 				text:  "The application should restart by exec, or release that lock in HandOverConfig.Release.",
@@ -102,6 +95,19 @@ func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 		}
 	}
 	return list
+}
+
+// lockBlocksSuccessor reports whether an exclusive lock on the file at path, open as fd, would obstruct the new process
+// of a hand-over. lock is the result of exclusiveLock.
+func lockBlocksSuccessor(ctx context.Context, fd int, path, lock string) bool {
+	// The library's own lock and a deleted file are no obstacle.
+	if filepath.Base(path) == linger.From(ctx).OwnLock || strings.HasSuffix(path, " (deleted)") {
+		return false
+	}
+
+	// A lock on part of a file counts only if it persists, since it may belong to a transaction.
+	wholeFile := strings.HasSuffix(lock, " 0 EOF")
+	return wholeFile || lockPersists(ctx, fd, lock)
 }
 
 // lockPersists reports whether fd still has lock after a moment.

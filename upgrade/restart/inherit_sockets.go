@@ -125,17 +125,7 @@ func (s *Sockets) inheritFromPredecessor() {
 	s.last.known = true
 
 	for _, described := range state.Sockets {
-		inherited := isInheritedFD(described.FD) // must precede adopt, which sets the flag that this reads
-		file := adopt(described.FD)
-		if file == nil {
-			continue
-		}
-		file.inspect()
-
-		// A descriptor that was not inherited was closed just before the exec, and its number may have been reused. It
-		// is taken only if it is a socket, which inspect shows by setting network.
-		if inherited || file.network != "" {
-			file.handoffFile = described
+		if file := adoptDescribed(described); file != nil {
 			s.inherited = append(s.inherited, file)
 		}
 	}
@@ -150,6 +140,24 @@ func (s *Sockets) inheritFromPredecessor() {
 
 	s.reapChildren(state.predecessor)
 	s.activate(len(state.Manager), state.Manager)
+}
+
+// adoptDescribed takes over a descriptor that the previous binary has described, or returns nil if it is unusable. A
+// descriptor that was closed just before the exec may have had its number reused, and is taken only if it is a socket.
+func adoptDescribed(described handoffFile) *inheritedFile {
+	survivedExec := isInheritedFD(described.FD) // must precede adopt, which sets the flag that this reads
+	file := adopt(described.FD)
+	if file == nil {
+		return nil
+	}
+
+	file.inspect()
+	isSocket := file.network != ""
+	if !survivedExec && !isSocket {
+		return nil
+	}
+	file.handoffFile = described
+	return file
 }
 
 // isRecipient reports whether l, the description of inherited sockets from the environment, was meant for this process

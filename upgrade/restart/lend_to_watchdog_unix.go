@@ -49,12 +49,9 @@ func (s *Sockets) duplicateForLending(state *inheritedState, firstNumber int) (f
 			continue // the application has closed it
 		}
 
-		// Only listeners and packet connections are lent: a lock that the watchdog held would keep the next binary
-		// from starting.
 		inspected := inheritedFile{handoffFile: handoffFile{FD: fd}}
 		inspected.inspect() // asks the kernel for the kind and the bound address
-		lendable := inspected.Kind == kindListener || held.Kind == kindPacket
-		if !lendable || len(fds) == maxLent {
+		if !isLendable(held, &inspected) || len(fds) == maxLent {
 			unix.Close(fd)
 			continue
 		}
@@ -66,6 +63,13 @@ func (s *Sockets) duplicateForLending(state *inheritedState, firstNumber int) (f
 		s.lent = append(s.lent, lentSocket{held.Network, inspected.network, inspected.addr})
 	}
 	return fds, nil
+}
+
+// isLendable reports whether the watchdog may hold a file of the application: only if the kernel's description,
+// inspected, shows a listener, or the application has requested a packet connection. Any other file may carry a lock,
+// which would keep the next binary from starting.
+func isLendable(held *heldFile, inspected *inheritedFile) bool {
+	return inspected.Kind == kindListener || held.Kind == kindPacket
 }
 
 // packetsLast returns a copy of files with the packet connections at the end, so that maxLent excludes them first.

@@ -50,14 +50,7 @@ func peerClosed(fd int) bool {
 // openLink creates the socket pair between the old and the new process of a hand-over, and writes nonce into it for the
 // new process to read. Only ours supports deadlines.
 func openLink(nonce string) (ours *os.File, theirs int, err error) {
-	// Block forks until close-on-exec is set, so that no child inherits the pair.
-	syscall.ForkLock.RLock()
-	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
-	if err == nil {
-		unix.CloseOnExec(fds[0])
-		unix.CloseOnExec(fds[1])
-	}
-	syscall.ForkLock.RUnlock()
+	fds, err := privateSocketPair()
 	if err != nil {
 		return nil, -1, os.NewSyscallError("socketpair", err)
 	}
@@ -72,6 +65,19 @@ func openLink(nonce string) (ours *os.File, theirs int, err error) {
 		return nil, -1, os.NewSyscallError("link", err)
 	}
 	return os.NewFile(uintptr(fds[0]), "link to the successor"), fds[1], nil
+}
+
+// privateSocketPair creates a socket pair that no child inherits: it blocks forks until close-on-exec is set.
+func privateSocketPair() ([2]int, error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	if err == nil {
+		unix.CloseOnExec(fds[0])
+		unix.CloseOnExec(fds[1])
+	}
+	return fds, err
 }
 
 // duplicate returns a duplicate of c's descriptor, or -1 if c is closed.

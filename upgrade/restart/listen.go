@@ -102,18 +102,22 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 		gate.tune = s.tuneConn
 	}
 	if unixListener, ok := listener.(*net.UnixListener); ok {
-		// Package net would remove the socket's file on Close, even if the path belonged to another socket by then. So
-		// the gate takes charge of the file. Package net must not remove the service manager's file (managed) either.
-		if held.file != nil || held.managed() {
-			unixListener.SetUnlinkOnClose(false)
-			gate.file = held.file
-		}
+		gate.takeOverSocketFile(unixListener, held)
 	}
 
 	held.conn = pausable
 	held.gate = gate
 	s.register(held)
 	return gate, nil
+}
+
+// takeOverSocketFile makes g responsible for removing the file of a Unix listener. Package net would remove it on
+// Close, even if the path belonged to another socket by then, or to the service manager.
+func (g *gate) takeOverSocketFile(listener *net.UnixListener, held *heldFile) {
+	if held.file != nil || held.managed() {
+		listener.SetUnlinkOnClose(false)
+		g.file = held.file
+	}
 }
 
 // ListenPacket is like [Sockets.Listen], for packet connections. It returns the plain connection of package net, such
@@ -251,29 +255,47 @@ func (s *Sockets) claim(ctx context.Context, k key) (*inheritedFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// Look among the previous binary's files. Sockets may share an address, so the first pass considers only those that
-	// were requested with the same spelling as k, and the second pass the others.
-	for _, sameSpelling := range []bool{true, false} {
-		for i, h := range s.inherited {
-			if h.sameSpelling(k) == sameSpelling && h.matches(ctx, k) {
-				s.inherited = slices.Delete(s.inherited, i, i+1)
-				return h, nil
-			}
-		}
+	if h := s.claimFromPredecessor(ctx, k); h != nil {
+		return h, nil
 	}
-
-	// Then among those of the service manager.
-	for _, h := range s.activated {
-		if !h.taken && h.matchesActivated(ctx, k) {
-			h.taken = true
-			return h, nil
-		}
+	if h := s.claimFromManager(ctx, k); h != nil {
+		return h, nil
 	}
 
 	if k.Network == FromManager {
 		return nil, fmt.Errorf("the service manager passed no such socket: %w", fs.ErrNotExist)
 	}
 	return nil, nil
+}
+
+// claimFromPredecessor removes the file that matches k from s.inherited and returns it, or nil if there is none.
+// Sockets may share an address, so it prefers one that was requested with the same spelling as k. s.mu must be held.
+func (s *Sockets) claimFromPredecessor(ctx context.Context, k key) *inheritedFile {
+	i := slices.IndexFunc(s.inherited, func(h *inheritedFile) bool { return h.sameSpelling(k) && h.matches(ctx, k) })
+	if i < 0 {
+		i = slices.IndexFunc(s.inherited, func(h *inheritedFile) bool {
+			return !h.sameSpelling(k) && h.matches(ctx, k)
+		})
+	}
+	if i < 0 {
+		return nil
+	}
+
+	claimed := s.inherited[i]
+	s.inherited = slices.Delete(s.inherited, i, i+1)
+	return claimed
+}
+
+// claimFromManager marks the service manager's socket that matches k as taken and returns it, or nil if there is none.
+// s.mu must be held.
+func (s *Sockets) claimFromManager(ctx context.Context, k key) *inheritedFile {
+	for _, h := range s.activated {
+		if !h.taken && h.matchesActivated(ctx, k) {
+			h.taken = true
+			return h
+		}
+	}
+	return nil
 }
 
 // tuneConn applies the keep-alive settings of Config.ListenConfig to c, which an inherited listener does not do.

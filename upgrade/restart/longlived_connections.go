@@ -84,15 +84,21 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 		return 0, false
 	}
 
-	end = notifiedAt + int64(s.c.CloseAfter)
+	return s.closeAfterEnd(t, notifiedAt), true
+}
 
-	// An ordinary request on the connection extends that: it gets DrainBound from its start.
-	if newest := t.newestOrdinary(); !newest.IsZero() {
-		latestStart := notifiedAt + quietPeriod // a request that starts later gets no further extension
-		began := min(int64(newest.Sub(s.epoch)), latestStart)
-		end = max(end, began+int64(s.c.DrainBound))
+// closeAfterEnd returns when CloseAfter ends for the HTTP connection t, in the drain that was announced at notifiedAt.
+// An ordinary request on the connection extends that time: it gets DrainBound from its start.
+func (s *Sockets) closeAfterEnd(t *tracker, notifiedAt int64) int64 {
+	end := notifiedAt + int64(s.c.CloseAfter)
+	newest := t.newestOrdinary()
+	if newest.IsZero() {
+		return end
 	}
-	return end, true
+
+	latestStart := notifiedAt + int64(s.c.Quiet) // a request that starts later gets no further extension
+	began := min(int64(newest.Sub(s.epoch)), latestStart)
+	return max(end, began+int64(s.c.DrainBound))
 }
 
 // opaqueGraceEnd implements graceEnd for a hijacked or non-HTTP connection.

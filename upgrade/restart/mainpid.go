@@ -48,12 +48,8 @@ func reannounceMainPID(oldPID int) {
 		return
 	}
 
-	deadline := time.Now().Add(exitTimeout)
-	for os.Getppid() == oldPID {
-		if time.Now().After(deadline) {
-			return
-		}
-		time.Sleep(time.Millisecond)
+	if !awaitNewParent(oldPID) {
+		return
 	}
 
 	found := gatherEvidence()
@@ -70,16 +66,34 @@ func reannounceMainPID(oldPID int) {
 	announceThroughHelper(ctx)
 }
 
+// awaitNewParent waits until process oldPID is no longer the parent of this one. It returns false after exitTimeout.
+func awaitNewParent(oldPID int) bool {
+	deadline := time.Now().Add(exitTimeout)
+	for os.Getppid() == oldPID {
+		if time.Now().After(deadline) {
+			return false
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return true
+}
+
+// mainPIDHelper returns the command of a shell that names this process as systemd's main process. The shell prints a
+// line if systemd-notify exists, and then waits for a line on its input before it sends anything.
+//
+// systemd must see the shell's PID as the sender, so the script calls systemd-notify twice. As root, systemd-notify
+// sends on behalf of its parent, which is the shell in the first call. Otherwise it sends with its own PID, which is
+// the shell's in the second call, after exec.
+func mainPIDHelper(ctx context.Context) *exec.Cmd {
+	const script = `command -v systemd-notify && read _ && systemd-notify "MAINPID=$0"; ` +
+		`exec systemd-notify "MAINPID=$0"`
+	return exec.CommandContext(ctx, "/bin/sh", "-c", script, strconv.Itoa(os.Getpid())) // the PID becomes $0
+}
+
 // announceThroughHelper sends systemd a MAINPID= message for this process. systemd ignores one that names the current
 // main process. So this process names a helper shell as the main process, and the helper then names this process again.
 func announceThroughHelper(ctx context.Context) {
-	// In the script, $0 is the PID of this process. The helper prints a line if systemd-notify exists, and then waits
-	// for a line on its input. It calls systemd-notify twice, so that one message comes from the helper's own PID. As
-	// root, systemd-notify sends on behalf of its parent, which is the helper in the first call. Otherwise it sends
-	// with its own PID, which is the helper's after exec.
-	const script = `command -v systemd-notify && read _ && systemd-notify "MAINPID=$0"; ` +
-		`exec systemd-notify "MAINPID=$0"`
-	helper := exec.CommandContext(ctx, "/bin/sh", "-c", script, strconv.Itoa(os.Getpid()))
+	helper := mainPIDHelper(ctx)
 	stdin, err := helper.StdinPipe()
 	if err != nil {
 		return

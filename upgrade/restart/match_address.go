@@ -71,25 +71,37 @@ func (h *inheritedFile) isAtHostPort(ctx context.Context, want key) bool {
 		return false
 	}
 
-	// Compare the hosts. An empty one is the wildcard.
-	candidates := []net.IP{net.IPv6unspecified}
-	if host != "" {
-		// The requested network, such as "tcp4", is the socket's plain "tcp" or "udp" plus an optional IP version.
-		ipVersion := want.Network[len(h.network):] // "4", "6" or ""
-		candidates, err = net.DefaultResolver.LookupIP(ctx, "ip"+ipVersion, host)
-		if err != nil {
-			return h.sameSpelling(want)
-		}
+	// Compare the hosts.
+	candidates, err := h.requestedIPs(ctx, want, host)
+	if err != nil {
+		return h.sameSpelling(want)
 	}
+	return h.isBoundToOneOf(candidates, have.Addr(), want)
+}
+
+// requestedIPs resolves host, the host part of want, to addresses of the IP version that want requests for the socket
+// h. An empty host is the wildcard.
+func (h *inheritedFile) requestedIPs(ctx context.Context, want key, host string) ([]net.IP, error) {
+	if host == "" {
+		return []net.IP{net.IPv6unspecified}, nil
+	}
+
+	// The requested network, such as "tcp4", is the socket's plain "tcp" or "udp" plus an optional IP version.
+	ipVersion := want.Network[len(h.network):] // "4", "6" or ""
+	return net.DefaultResolver.LookupIP(ctx, "ip"+ipVersion, host)
+}
+
+// isBoundToOneOf reports whether h, whose address is bound, satisfies the request want, which resolves to candidates.
+// An unchanged request may keep any candidate. A changed one needs the candidate that package net would bind.
+func (h *inheritedFile) isBoundToOneOf(candidates []net.IP, bound netip.Addr, want key) bool {
 	isBoundTo := func(ip net.IP) bool {
 		if ip.IsUnspecified() {
 			// A wildcard's address families depend on the network, so h must have been requested with the same one.
-			return have.Addr().IsUnspecified() && h.Network == want.Network
+			return bound.IsUnspecified() && h.Network == want.Network
 		}
-		return ip.Equal(have.Addr().AsSlice())
+		return ip.Equal(bound.AsSlice())
 	}
 
-	// An unchanged request may keep any address of its host. A changed one needs the one that package net would bind.
 	if h.sameSpelling(want) {
 		return slices.ContainsFunc(candidates, isBoundTo)
 	}
@@ -121,8 +133,12 @@ func (h *inheritedFile) isAtPath(want key) bool {
 	case h.File != (fileID{}): // the previous binary has passed the identity of the socket's file
 		return h.File == idOf(wantedFile)
 	}
+	return h.isBoundToSocketFile(wantedFile, want)
+}
 
-	// Older library versions do not pass the file's identity, so look up the path to which h is bound.
+// isBoundToSocketFile reports whether wantedFile, the file at the path in want, is the socket file of h. It compares
+// paths, because older library versions do not pass the file's identity.
+func (h *inheritedFile) isBoundToSocketFile(wantedFile fs.FileInfo, want key) bool {
 	boundFile, err := os.Stat(h.addr)
 	sameFile := err == nil && os.SameFile(wantedFile, boundFile)
 	if wantedFile.Mode()&fs.ModeSocket == 0 {

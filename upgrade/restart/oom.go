@@ -43,17 +43,7 @@ func (s *Sockets) restoreOOMScore(pid int, scoreFile *os.File, score string) {
 		return // the original score is unknown, or was the maximum already
 	}
 
-	// Write through the file that is still open if possible, and otherwise by path. Either way, write only if the score
-	// still has the raised value: the process may have changed it.
-	var err error
-	current := make([]byte, len(maxOOMScore))
-	_, _ = scoreFile.ReadAt(current, 0) // fails harmlessly if scoreFile is nil
-	if string(current) == maxOOMScore {
-		_, err = scoreFile.WriteString(score)
-	} else if oomScore(pid) == maxOOMScore {
-		err = os.WriteFile(oomScorePath(pid), []byte(score), 0)
-	}
-	if os.IsPermission(err) {
+	if err := lowerRaisedOOMScore(pid, scoreFile, score); os.IsPermission(err) {
 		s.c.Logger.Warn("restart: a process remains the first that Linux kills if memory runs out; as root, write "+
 			score+" to "+oomScorePath(pid), "error", err)
 	}
@@ -63,4 +53,20 @@ func (s *Sockets) restoreOOMScore(pid int, scoreFile *os.File, score string) {
 			s.restoreOOMScore(child, nil, score)
 		}
 	}
+}
+
+// lowerRaisedOOMScore sets the oom_score_adj of process pid to score, unless the process has changed the raised value
+// itself. It writes through scoreFile if that is usable, and otherwise by path. scoreFile may be nil.
+func lowerRaisedOOMScore(pid int, scoreFile *os.File, score string) error {
+	current := make([]byte, len(maxOOMScore))
+	_, _ = scoreFile.ReadAt(current, 0) // fails harmlessly if scoreFile is nil
+	if string(current) == maxOOMScore {
+		_, err := scoreFile.WriteString(score)
+		return err
+	}
+
+	if oomScore(pid) == maxOOMScore {
+		return os.WriteFile(oomScorePath(pid), []byte(score), 0)
+	}
+	return nil
 }

@@ -65,12 +65,16 @@ func (s *Sockets) awaitParent(parent *parentProcess) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if reported {
-		counts := &s.last.Counts
-		counts.Waited = report.Waited
-		counts.Retired = report.Retired
-		counts.Cut = report.Cut
-		counts.Hijacked = report.Hijacked
+		s.last.adoptFinalCounts(report)
 	}
+}
+
+// adoptFinalCounts copies from the old process's final report the counts that were unknown when its successor started.
+func (p *predecessor) adoptFinalCounts(report Report) {
+	p.Counts.Waited = report.Waited
+	p.Counts.Retired = report.Retired
+	p.Counts.Cut = report.Cut
+	p.Counts.Hijacked = report.Hijacked
 }
 
 // forgetParent records that the old process of a hand-over will not take over again. This process gets its normal OOM

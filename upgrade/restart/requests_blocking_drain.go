@@ -138,11 +138,8 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, quietAt int64) {
 		return partial, seq, 0 // no handler runs, but a request is partly received, or a response partly sent
 	}
 
-	// The connection is new or idle. If bytes have been read since (dirty), a request has begun to arrive, except in
-	// HTTP/2 and in a TLS handshake, where not every byte belongs to a request.
-	proto := t.proto.Load()
-	bytesAreRequests := proto != http2Proto && proto != tlsProto
-	if t.dirty.Load() && bytesAreRequests {
+	// The connection is new or idle.
+	if t.requestIsArriving() {
 		return partial, seq, 0
 	}
 
@@ -150,6 +147,14 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, quietAt int64) {
 		return recent, seq, silentSince + quietPeriod
 	}
 	return quiet, seq, 0
+}
+
+// requestIsArriving reports whether a request has begun to arrive on a new or idle connection, because bytes have been
+// read from it. That does not follow in HTTP/2 or a TLS handshake, where not every byte belongs to a request.
+func (t *tracker) requestIsArriving() bool {
+	proto := t.proto.Load()
+	bytesAreRequests := proto != http2Proto && proto != tlsProto
+	return t.dirty.Load() && bytesAreRequests
 }
 
 // sentGoAway reports whether the connection speaks HTTP/2 and was asked to disconnect. Its server accepts no more

@@ -89,12 +89,7 @@ func (h *handOver) finishWork(clientsCtx, stopsCtx context.Context) {
 		stopErr = s.runStops(stopsCtx)
 	}
 
-	// Count the connections before the Stop hook runs.
-	retirement.report.Waited = time.Since(h.begun)
-	idleConns, cutConns, hijackedConns := s.countConns()
-	retirement.report.Retired = int(s.retired.Load()) + idleConns
-	retirement.report.Cut = cutConns
-	retirement.report.Hijacked = hijackedConns
+	closedConns := h.countFinalConnections() // before the Stop hook runs
 
 	if h.c.Stop != nil {
 		hookCtx, cancel := h.retirementContext(stopsCtx, time.Now().Add(h.stopTimeout()), 0)
@@ -102,16 +97,10 @@ func (h *handOver) finishWork(clientsCtx, stopsCtx context.Context) {
 		cancel()
 	}
 
-	// Describe the unfinished work in retirement.cut.
 	if h.released {
-		// A drain came before the successor's start. The time that counts is the drain's, and the successor has already
-		// reported the connections that the drain closed.
-		s.mu.Lock()
-		retirement.report.Waited = s.drain.waited
-		s.mu.Unlock()
-		retirement.cut = s.describeLostWork(stopsCtx, 0, stopErr)
+		h.reportWorkAfterDrain(stopsCtx, stopErr)
 	} else {
-		retirement.cut = s.describeLostWork(stopsCtx, cutConns+hijackedConns, stopErr)
+		retirement.cut = s.describeLostWork(stopsCtx, closedConns, stopErr)
 		if why := context.Cause(clientsCtx); why != nil && retirement.cut != "" {
 			retirement.cut += ", because " + why.Error()
 		}
@@ -120,6 +109,31 @@ func (h *handOver) finishWork(clientsCtx, stopsCtx context.Context) {
 	if retirement.cut != "" {
 		s.c.Logger.Warn("restart: the old process has cut work after its hand-over", "it", retirement.cut)
 	}
+}
+
+// countFinalConnections stores in the old process's report how long it has waited, and what became of its connections.
+// It returns the number of those that are cut or hijacked, whose work is lost.
+func (h *handOver) countFinalConnections() (lost int) {
+	report := &h.retirement.report
+	report.Waited = time.Since(h.begun)
+
+	idle, cut, hijacked := h.s.countConns()
+	report.Retired = int(h.s.retired.Load()) + idle
+	report.Cut = cut
+	report.Hijacked = hijacked
+	return cut + hijacked
+}
+
+// reportWorkAfterDrain completes h.retirement for a hand-over that drained before it started the successor. The wait
+// that counts is the drain's. Closed connections are omitted, because the successor has already reported them.
+func (h *handOver) reportWorkAfterDrain(stopsCtx context.Context, stopErr error) {
+	s := h.s
+	s.mu.Lock()
+	h.retirement.report.Waited = s.drain.waited
+	s.mu.Unlock()
+
+	const closedConns = 0
+	h.retirement.cut = s.describeLostWork(stopsCtx, closedConns, stopErr)
 }
 
 // dismissClients stops the servers of the old process, and waits for its clients to disconnect. The contexts are those
@@ -198,21 +212,27 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 		remaining := 0
 		for _, t := range s.connections() {
 			verdict, _, _ := t.judge(s.now())
-			if closeIdle && t.closableWhenIdle(verdict) {
-				t.askedToClose.Store(true) // counted as retired
-				t.raw.Close()
-				continue
+			switch {
+			case closeIdle && t.closableWhenIdle(verdict):
+				t.closeAsRetired()
+			case hasStops && s.needsStopFunction(t, verdict):
+				// Waiting would not help.
+			default:
+				remaining++
 			}
-			if hasStops && s.needsStopFunction(t, verdict) {
-				continue
-			}
-			remaining++
 		}
 		return remaining == 0
 	})
 	if !allGone {
 		s.cutOffLingering(ctx)
 	}
+}
+
+// closeAsRetired closes an idle connection so that it counts for Report.Retired, like one whose client was asked to
+// disconnect.
+func (t *tracker) closeAsRetired() {
+	t.askedToClose.Store(true)
+	t.raw.Close()
 }
 
 // cutOffLingering stops serving the clients that remain when the old process of a hand-over has waited long enough.

@@ -238,12 +238,7 @@ func (s *Sockets) Ready() error {
 	parent := s.parent
 	s.mu.Unlock()
 
-	for _, h := range unclaimed {
-		if h.network == "tcp" || h.network == "udp" {
-			s.meter.LostPort()
-		}
-		h.close()
-	}
+	s.closeUnclaimed(unclaimed)
 
 	restoreIgnored(ignored)
 	if !s.outlivesTerminal {
@@ -258,16 +253,32 @@ func (s *Sockets) Ready() error {
 	}
 	s.logDrops()
 
-	// In a hand-over, the old process notifies the service manager.
+	s.announceReady(parent)
+	return nil
+}
+
+// closeUnclaimed closes inherited files that the application has not requested. It reports each TCP or UDP socket among
+// them to canary analysis as a lost port.
+func (s *Sockets) closeUnclaimed(unclaimed []*inheritedFile) {
+	for _, h := range unclaimed {
+		if h.network == "tcp" || h.network == "udp" {
+			s.meter.LostPort()
+		}
+		h.close()
+	}
+}
+
+// announceReady notifies the service manager that the server is ready. In a hand-over it notifies parent instead, the
+// old process, which passes that on. parent is nil otherwise.
+func (s *Sockets) announceReady(parent *parentProcess) {
 	if parent != nil {
 		parent.send(msgReady)
-		return nil
+		return
 	}
 	if _, err := sdNotify(notifyReady); err != nil {
 		s.c.Logger.Warn("restart: cannot notify the service manager that the server is ready, serving anyway; "+
 			"unset NOTIFY_SOCKET if there is no service manager", notifySocket, startup.Getenv(notifySocket), "error", err)
 	}
-	return nil
 }
 
 // Last reports how the restart that started this binary affected clients. It returns the zero Report if the process was

@@ -104,14 +104,8 @@ func (s *Sockets) spawn(ctx context.Context, path string, stats predecessor) (*s
 // after the fork, even if that fails.
 func (s *Sockets) successorEnvAndFiles(next features.Binary, stats predecessor, linkFD int,
 	nonce string) (env []string, files []uintptr, done func(), err error) {
-	// The standard streams come first.
 	var table descriptorTable
-	for fd := range firstFD {
-		if _, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil {
-			fd = -1 // keep it closed in the successor too
-		}
-		table.add(fd)
-	}
+	table.addStandardStreams()
 
 	parentPID, asSibling := nextParent()
 	state := inheritedState{Format: stateFormat, PID: parentPID, Started: s.started, predecessor: stats}
@@ -131,10 +125,26 @@ func (s *Sockets) successorEnvAndFiles(next features.Binary, stats predecessor, 
 	}
 	state.Link = &link{FD: table.add(linkFD), Nonce: nonce} // the link comes last
 
-	// Without WATCHDOG_PID, any process assumes that the systemd watchdog applies to it. Binaries built with older
-	// library versions rely on that.
-	env = append(startup.Without(environ(), watchdogPID), state.variable())
-	return env, table.files, table.closeDuplicates, nil
+	return successorEnv(&state), table.files, table.closeDuplicates, nil
+}
+
+// addStandardStreams adds standard input, output and error, which must be the table's first entries. A stream that is
+// closed in this process stays closed in the successor.
+func (t *descriptorTable) addStandardStreams() {
+	const closed = -1
+	for fd := range firstFD {
+		if _, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil {
+			t.add(closed)
+		} else {
+			t.add(fd)
+		}
+	}
+}
+
+// successorEnv returns the environment that passes state to the new process of a hand-over. It omits WATCHDOG_PID, so
+// that the successor assumes that the systemd watchdog applies to it. Older library versions rely on that.
+func successorEnv(state *inheritedState) []string {
+	return append(startup.Without(environ(), watchdogPID), state.variable())
 }
 
 // A descriptorTable collects the descriptors for a new process. The index in files is a descriptor's number there.

@@ -67,16 +67,21 @@ func evidenceOf(interactive, orphan bool) evidence {
 		e.user = unit.User
 	}
 
-	if interactive || orphan {
-		return e // the variables below may be merely inherited
-	}
-	if startup.Getenv("KUBERNETES_SERVICE_HOST") != "" {
-		e.hints = append(e.hints, "in a Kubernetes pod, whose new container would hold the old binary")
-	}
-	if startup.Getenv("SUPERVISOR_ENABLED") != "" {
-		e.hints = append(e.hints, "under supervisord, whose autorestart cannot be read")
+	if !interactive && !orphan { // otherwise the variables may be merely inherited
+		e.hints = supervisorHintsFromEnv()
 	}
 	return e
+}
+
+// supervisorHintsFromEnv describes the supervisors that this process's environment variables suggest.
+func supervisorHintsFromEnv() (hints []string) {
+	if startup.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		hints = append(hints, "in a Kubernetes pod, whose new container would hold the old binary")
+	}
+	if startup.Getenv("SUPERVISOR_ENABLED") != "" {
+		hints = append(hints, "under supervisord, whose autorestart cannot be read")
+	}
+	return hints
 }
 
 // startedBySystemd reports whether e shows that systemd has started this process, as part of e.unit.

@@ -96,28 +96,43 @@ func (s *Sockets) newTracker(raw net.Conn, g *gate) *tracker {
 // an effect.
 func (t *tracker) markClosed() {
 	t.once.Do(func() {
-		t.mu.Lock()
-		close(t.closed)
-		onClose := t.onClose
-		t.mu.Unlock()
-		if onClose != nil {
-			onClose()
-		}
-
-		t.s.connMu.Lock()
-		delete(t.s.conns, t)
-		t.s.connMu.Unlock()
-		t.s.meter.AddConnections(-1)
-		if t.raw != nil {
-			t.s.hijacked.Delete(t.raw.LocalAddr())
-		}
-
-		// Count a client that left because a drain asked it to, except on a hijacked connection; see Report.Retired.
-		if t.askedToClose.Load() && http.ConnState(t.state.Load()) != http.StateHijacked {
+		t.announceClose()
+		t.unregister()
+		if t.leftOnRequest() {
 			t.s.retired.Add(1)
 		}
 		t.s.notify()
 	})
+}
+
+// announceClose closes the channel t.closed, and then calls the onClose callback without holding t.mu.
+func (t *tracker) announceClose() {
+	t.mu.Lock()
+	close(t.closed)
+	onClose := t.onClose
+	t.mu.Unlock()
+
+	if onClose != nil {
+		onClose()
+	}
+}
+
+// unregister removes a closed connection from the tables of its Sockets, and from the count of open connections.
+func (t *tracker) unregister() {
+	t.s.connMu.Lock()
+	delete(t.s.conns, t)
+	t.s.connMu.Unlock()
+
+	t.s.meter.AddConnections(-1)
+	if t.raw != nil {
+		t.s.hijacked.Delete(t.raw.LocalAddr())
+	}
+}
+
+// leftOnRequest reports whether a closed connection counts for Report.Retired: a drain had asked its client to
+// disconnect, and it was not hijacked.
+func (t *tracker) leftOnRequest() bool {
+	return t.askedToClose.Load() && http.ConnState(t.state.Load()) != http.StateHijacked
 }
 
 // afterClose calls f when the connection is closed. It does so at once if t is nil, or closed already.

@@ -205,16 +205,10 @@ func (s *Sockets) noteReactions(overdue bool) {
 	for _, t := range s.connections() {
 		t.mu.Lock()
 		for q := t.reqs; q != nil; q = q.next {
-			// The handler of an endless stream may check Draining only between two writes, and would miss it if the
-			// drain were undone early. So measure reactionTime from the first time it moves data in this drain.
-			movedAt := q.movedAt.Load()
-			if q.firstMoveInDrain < notifiedAt { // no move has been seen in this drain yet
-				q.firstMoveInDrain = movedAt
-			}
-			keepsMoving := movedAt-q.firstMoveInDrain >= int64(reactionTime)
+			keepsMoving := q.noteMoveInDrain(notifiedAt) >= reactionTime
 
-			// A finite transfer, such as a download, may be one long write, so it need not be seen moving. If it is
-			// marked by mistake, the wait for it still ends when the transfer does.
+			// A finite transfer may be one long write, so it need not be seen moving. A mistaken mark is harmless,
+			// because the wait for it ends when the transfer does.
 			transferContinues := q.finite() && hadTimeToReact
 
 			if overdue || keepsMoving || transferContinues {
@@ -223,4 +217,15 @@ func (s *Sockets) noteReactions(overdue bool) {
 		}
 		t.mu.Unlock()
 	}
+}
+
+// noteMoveInDrain records when q first moved data in the drain that was announced at notifiedAt, and returns for how
+// long q has kept moving since then. The time counts from that first move, because the handler of an endless stream may
+// check Draining only between two writes. The mutex of the request's tracker must be held.
+func (q *request) noteMoveInDrain(notifiedAt int64) time.Duration {
+	movedAt := q.movedAt.Load()
+	if q.firstMoveInDrain < notifiedAt { // no move has been seen in this drain yet
+		q.firstMoveInDrain = movedAt
+	}
+	return time.Duration(movedAt - q.firstMoveInDrain)
 }

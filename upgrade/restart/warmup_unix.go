@@ -40,11 +40,7 @@ func (h *handOver) serveDuringWarmUp(ctx context.Context) error {
 
 	// Leave the operator's commands to the successor, h.child.
 	helpers.Go(func() { h.yieldCommands(warmUp) })
-	helpers.Go(func() { // heartbeats, so that the successor knows that this process still serves
-		for sleepContext(warmUp, parentSilence/10) == nil {
-			h.child.send([]byte{msgServing})
-		}
-	})
+	helpers.Go(func() { h.sendServingHeartbeats(warmUp) })
 	helpers.Go(func() { // if this process can no longer serve, the successor must accept early
 		if h.awaitUnfit(warmUp) {
 			h.child.send([]byte{msgAccept})
@@ -54,6 +50,13 @@ func (h *handOver) serveDuringWarmUp(ctx context.Context) error {
 	return h.await(ctx, phase{
 		done: h.child.ready, before: "before it was ready", limit: h.c.ConfirmTimeout, setting: "ConfirmTimeout",
 	})
+}
+
+// sendServingHeartbeats notifies the successor at intervals that this process still serves, until ctx ends.
+func (h *handOver) sendServingHeartbeats(ctx context.Context) {
+	for sleepContext(ctx, parentSilence/10) == nil {
+		h.child.send([]byte{msgServing})
+	}
 }
 
 // awaitUnfit waits until this process is unfit to serve or has to stop, and returns false if ctx ends first.
@@ -98,11 +101,8 @@ func (s *Sockets) awaitSelfConnection(ctx context.Context) bool {
 	}
 
 	for began := time.Now(); ctx.Err() == nil; {
-		last := highestDescriptor() + spareDescriptors
-		for fd := firstFD; fd <= last; fd++ {
-			if connectsTo(fd, listeners) {
-				return true
-			}
+		if anyDescriptorConnectsTo(listeners) {
+			return true
 		}
 
 		// Scan without pauses at first, so that a brief connection is seen too.
@@ -110,6 +110,18 @@ func (s *Sockets) awaitSelfConnection(ctx context.Context) bool {
 			runtime.Gosched()
 		} else {
 			_ = sleepContext(ctx, connectionScanInterval) // the loop's condition sees the end of ctx
+		}
+	}
+	return false
+}
+
+// anyDescriptorConnectsTo reports whether this process has a connection to one of listeners. It also tries a few
+// descriptors beyond the highest known one, which may have been opened meanwhile.
+func anyDescriptorConnectsTo(listeners []net.Addr) bool {
+	last := highestDescriptor() + spareDescriptors
+	for fd := firstFD; fd <= last; fd++ {
+		if connectsTo(fd, listeners) {
+			return true
 		}
 	}
 	return false

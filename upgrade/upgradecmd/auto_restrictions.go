@@ -65,9 +65,13 @@ func restrictionsOf(policy api.FeedPolicy) map[string]string {
 		flags["wariness"] = fmt.Sprint(*policy.Wariness)
 	}
 
-	// Take the rollout's settings from its command line, such as "--waves 1,5 --fetch-by-wave". The split yields an
-	// empty string before the first flag, which is dropped.
-	settings := strings.Split(" "+rollout.Flags(policy.Rollout), " --")[1:]
+	addRolloutRestrictions(flags, rollout.Flags(policy.Rollout))
+	return flags
+}
+
+// addRolloutRestrictions adds to flags the settings in a rollout's command line, such as "--waves 1,5 --fetch-by-wave".
+func addRolloutRestrictions(flags map[string]string, commandLine string) {
+	settings := strings.Split(" "+commandLine, " --")[1:] // drop the empty string before the first flag
 	for _, setting := range settings {
 		flag, value, _ := strings.Cut(setting, " ")
 		if value == "" { // a boolean flag
@@ -75,7 +79,6 @@ func restrictionsOf(policy api.FeedPolicy) map[string]string {
 		}
 		flags[flag] = value
 	}
-	return flags
 }
 
 const day = 24 * time.Hour

@@ -57,8 +57,15 @@ func (s *session) nothingToAsk(before *api.Status) bool {
 		return false
 	}
 
-	// The rollback has finished, and is not committed. Further means that an even older version is available. The
-	// request still changes nothing if --to is omitted, or names the version that was restored.
+	return s.repeatsFinishedRollback(before)
+}
+
+// repeatsFinishedRollback reports whether the requested rollback only repeats the last run, which is a finished and
+// uncommitted rollback.
+func (s *session) repeatsFinishedRollback(before *api.Status) bool {
+	run := before.Run
+
+	// If an even older version is available, the request must name it with --to in order to change anything.
 	if situation.Further(before) {
 		return s.runOptions.To == "" || s.runOptions.To == run.To
 	}
@@ -98,20 +105,20 @@ func (s *session) checkTarget(before *api.Status) error {
 		return nil
 	}
 
-	// --to differs from the target. The cases that do not return lead to the refusal.
-	message := "a rollback goes to " + term.Clean(target) + ", not to " + term.Clean(wanted)
-	olderLibrary := before.Rollback == nil
-	switch {
-	case olderLibrary && target == "":
-		message = "the server does not report its rollback target"
-	case olderLibrary:
-		// The server would ignore --to, so this command has to refuse.
-	case target == "":
-		return nil // the server has no target that --to could conflict with
-	case s.nothingToAsk(before):
-		return nil // the command would change nothing
+	olderLibrary := before.Rollback == nil // such a server would ignore --to, so this command has to refuse
+	if !olderLibrary && (target == "" || s.nothingToAsk(before)) {
+		return nil // there is no target to conflict with, or the command would change nothing
 	}
+	return s.refuseOtherTarget(target, wanted)
+}
 
+// refuseOtherTarget returns the refusal for a rollback to wanted, when the server's rollback target is another version.
+// target is "" if the server does not report it.
+func (s *session) refuseOtherTarget(target, wanted string) error {
+	message := "a rollback goes to " + term.Clean(target) + ", not to " + term.Clean(wanted)
+	if target == "" {
+		message = "the server does not report its rollback target"
+	}
 	return &api.Refusal{
 		Kind:    api.Conflict,
 		Reason:  reasons.OtherTarget,

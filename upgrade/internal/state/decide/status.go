@@ -98,14 +98,8 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 	id := string(m.ID)
 	status := v.memberCondition(m)
 
-	// If this unhealthy member is a cause of a wait, the wait's start serves as the time since which it has been
-	// unhealthy (Ill).
-	wait := v.waitOf(id)
-	if wait == nil {
-		wait = v.Run.Waiting
-	}
-	if wait != nil && !m.Healthy && slices.Contains(wait.Because, id) {
-		status.Ill = someTime(wait.Since)
+	if wait := v.waitCausedByUnhealthy(m); wait != nil {
+		status.Ill = someTime(wait.Since) // the member has been unhealthy at least since then
 	}
 
 	// Show the most recent source of the member's progress.
@@ -130,6 +124,20 @@ func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 
 	v.showMemberWait(&status, id)
 	return status
+}
+
+// waitCausedByUnhealthy returns the wait that names m as a cause, if m is unhealthy, and otherwise nil. It considers
+// the member's own wait, or else that of the run.
+func (v *View) waitCausedByUnhealthy(m cluster.Member) *tracking.Waiting {
+	id := string(m.ID)
+	wait := v.waitOf(id)
+	if wait == nil {
+		wait = v.Run.Waiting
+	}
+	if wait != nil && !m.Healthy && slices.Contains(wait.Because, id) {
+		return wait
+	}
+	return nil
 }
 
 // showMemberWait adds to the status of member id what it waits for. A busy application replaces any other reason, while

@@ -51,11 +51,7 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 // analysisToShow returns the analysis that the status shows, with the current text of its alarm, and the members'
 // verdicts on its release. ok is false if there is no such analysis.
 func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
-	// inEffect is the canary alarm that is in effect, with an up-to-date text. Its Version is "" if there is none.
-	var inEffect api.Alarm
-	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary { // canary alarms are listed first
-		inEffect = all[0]
-	}
+	inEffect := v.canaryAlarmInEffect()
 
 	// Show this run's analysis if it has raised that alarm.
 	ofThisRun := v.Run.Analyzed()
@@ -83,17 +79,20 @@ func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
 	return ofThisRun, v.analysisOf, true
 }
 
+// canaryAlarmInEffect returns the canary alarm that is in effect, with an up-to-date text, or else the zero Alarm.
+func (v *View) canaryAlarmInEffect() api.Alarm {
+	if all := v.Alarms(nil); len(all) > 0 && all[0].Source == situation.AlarmCanary { // canary alarms are listed first
+		return all[0]
+	}
+	return api.Alarm{}
+}
+
 // evidenceToShow returns the one member's result that the status shows for the analysis shown, or nil if there is none.
 func (v *View) evidenceToShow(shown tracking.RunAnalysis, count verdictCount, resultOf verdicts) *tracking.Analysis {
 	// Unless there is an alarm to explain, show the trial that the run is waiting for.
 	if shown.Alarm == "" {
-		if awaited := v.awaitedVerdict(); awaited != nil {
+		if awaited := v.analysisOfAwaitedTrial(); awaited != nil {
 			return awaited
-		}
-		for _, turn := range v.Run.Turns {
-			if live := v.analysisOf(turn.Member); live != nil && turn.State == tracking.Rejoining {
-				return live
-			}
 		}
 	}
 
@@ -114,4 +113,17 @@ func (v *View) evidenceToShow(shown tracking.RunAnalysis, count verdictCount, re
 		return latest
 	}
 	return stored
+}
+
+// analysisOfAwaitedTrial returns the result so far of a trial that the run is waiting for, or nil if there is none.
+func (v *View) analysisOfAwaitedTrial() *tracking.Analysis {
+	if awaited := v.awaitedVerdict(); awaited != nil {
+		return awaited
+	}
+	for _, turn := range v.Run.Turns {
+		if live := v.analysisOf(turn.Member); live != nil && turn.State == tracking.Rejoining {
+			return live
+		}
+	}
+	return nil
 }

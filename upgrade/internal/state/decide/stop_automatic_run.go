@@ -68,10 +68,7 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 	anyFailed := len(v.wave().Failed) > 0 || len(run.Analyzed().Deferred) > 0
 	untouched := len(permitted) == 0 && !anyFailed && v.countUpgraded(v.Members) == 0
 	if untouched {
-		run.Wish = tracking.Cancel
-		run.CancelledBy = ByPolicy
-		run.SetNote(tracking.RunNote{Of: run.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
-		run.Add(v.Now, "", "run.cancelling", "cancelling"+By(ByPolicy)+", before any member is changed: "+why.Message)
+		v.cancelForObjection(&run, why)
 		return &run
 	}
 
@@ -85,6 +82,14 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 
 	v.pauseForObjection(&run, why)
 	return &run
+}
+
+// cancelForObjection cancels run, an automatic upgrade that has changed no member, in the name of the update policy.
+func (v *View) cancelForObjection(run *tracking.Run, why tracking.Waiting) {
+	run.Wish = tracking.Cancel
+	run.CancelledBy = ByPolicy
+	run.SetNote(tracking.RunNote{Of: run.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
+	run.Add(v.Now, "", "run.cancelling", "cancelling"+By(ByPolicy)+", before any member is changed: "+why.Message)
 }
 
 // pauseForObjection pauses the draft run on behalf of the update policy, and records why as an objection.

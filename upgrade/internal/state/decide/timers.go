@@ -113,6 +113,11 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 		}
 	}
 
+	t.forgetEndedTurns(v)
+}
+
+// forgetEndedTurns deletes the timers of the members that no longer have a turn.
+func (t *Timers) forgetEndedTurns(v *View) {
 	// Every turn has a timer in t.spent, so its keys cover those of the other maps.
 	for id := range t.spent {
 		if v.Run.Turn(id) == nil {
@@ -145,14 +150,17 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 	}
 	t.led.track(now, "", v.Run.ID) // for how long this member has coordinated the run
 
-	// Time the run's own wait.
+	t.observeRunWait(now, v)
+	t.observeOutstandingChecks(now, v)
+}
+
+// observeRunWait times the run's own wait, under the key "". The timer restarts when the wait's gate or start changes.
+func (t *Timers) observeRunWait(now time.Time, v *View) {
 	if wait := v.Run.Waiting; wait != nil {
 		t.waits.track(now, "", fmt.Sprint(v.Run.ID, wait.Gate, wait.Since.UnixNano()))
 	} else {
 		delete(t.waits, "")
 	}
-
-	t.observeOutstandingChecks(now, v)
 }
 
 // observeOutstandingChecks times the coordinator's wait for the checks of each current member, in t.waits.

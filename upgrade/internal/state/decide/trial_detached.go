@@ -98,7 +98,11 @@ func (v *View) withholdCheck(trial Trial) Step {
 		}
 	}
 
-	// The trial goes on, so this member is not ready for the run.
+	return v.waitForOwnTrial(trial)
+}
+
+// waitForOwnTrial returns the step of a member that is not ready for the run, because its earlier trial goes on.
+func (v *View) waitForOwnTrial(trial Trial) Step {
 	if v.Fleet {
 		return Step{} // a fleet continues without this member
 	}

@@ -110,8 +110,12 @@ func (v *View) watchedResult() (result tracking.LastWord, ok bool) {
 		return *reported, true
 	}
 
-	// The member has no result in this run. If it has rolled back nevertheless, an earlier run had upgraded it, and its
-	// checks supply the binary that it has lost.
+	return v.resultImpliedByRollback()
+}
+
+// resultImpliedByRollback returns a substitute turn result for the local member, if it has rolled back without having a
+// result in this run. An earlier run had then upgraded it, and its checks supply the binary that it has lost.
+func (v *View) resultImpliedByRollback() (result tracking.LastWord, ok bool) {
 	if v.deferred(v.Self) {
 		return tracking.LastWord{}, false // it rolled back in its first turn of this run, and gets a second one
 	}
@@ -163,7 +167,12 @@ func (v *View) reverted(id string) *tracking.Failure {
 		return nil // such a member reports a lost binary itself, as a failed turn
 	}
 
-	// Older library versions do not report the loss, so infer its cause from the running version.
+	return v.inferLossOfBinary(id, result)
+}
+
+// inferLossOfBinary returns the failure of member id, which no longer runs the binary in its turn result. Older library
+// versions do not report that loss, so its cause is inferred from the running version.
+func (v *View) inferLossOfBinary(id string, result *tracking.LastWord) *tracking.Failure {
 	running := v.runningVersion(id)
 	if running == v.Run.From {
 		text := fmt.Sprintf("rolled back to %s after the trial of %s", running, result.Version)
@@ -208,22 +217,26 @@ func (v View) noteLateFailure() Step {
 		return v.tolerate(*failure)
 	}
 
-	// Record the failure as a failed turn, so that leaders of every library version revoke the turns that have not
-	// restarted, and end the run. If the member's turn has been removed already, recreate it for that purpose.
+	// A failed turn makes leaders of every library version revoke the turns that have not restarted, and end the run.
 	member := failure.Member
 	if v.Run.Turn(member) == nil {
-		result := cmp.Or(v.TurnResult(member), &tracking.LastWord{})
-		v.Run.Turns = append(slices.Clip(v.Run.Turns), tracking.Turn{
-			Member:  member,
-			Addr:    v.Addr(member),
-			Attempt: max(result.Attempt, 1),
-			Began:   v.Now,
-			Budget:  v.Plan.Rules.MemberTimeout,
-			Digest:  result.Program,
-			From:    v.Run.From,
-		})
+		v.Run.Turns = append(slices.Clip(v.Run.Turns), v.recreatedTurn(member))
 	}
 	return v.FailTurn(*v.Run.Turn(member), failure.Reason, failure.Text)
+}
+
+// recreatedTurn rebuilds the turn of an accepted member, which the run has removed, so that it can hold a late failure.
+func (v *View) recreatedTurn(member string) tracking.Turn {
+	result := cmp.Or(v.TurnResult(member), &tracking.LastWord{})
+	return tracking.Turn{
+		Member:  member,
+		Addr:    v.Addr(member),
+		Attempt: max(result.Attempt, 1),
+		Began:   v.Now,
+		Budget:  v.Plan.Rules.MemberTimeout,
+		Digest:  result.Program,
+		From:    v.Run.From,
+	}
 }
 
 // toleratesLateFailure reports whether MaxFailures covers one more member that has lost its binary after acceptance.

@@ -73,26 +73,32 @@ func (v *View) settledVersion() string {
 	}
 
 	for _, id := range v.reportingIDs() {
-		versions := v.versionsOn(id)
-		if len(versions) == 0 {
-			return ""
-		}
-
-		running := versions[0]
-		if running == common {
-			continue
-		}
-		if !v.older(running, common) {
-			return ""
-		}
-
-		// The member runs an older version. If it also keeps common, a partial upgrade has moved it from common to that
-		// version, and the cluster is not settled. The exception is a member that has missed the upgrade to common.
-		if slices.Contains(versions, common) && !v.missedUpgrade(id, common) {
+		if !v.countsAsRunning(id, common) {
 			return ""
 		}
 	}
 	return common
+}
+
+// countsAsRunning reports whether member id runs the version common, or runs an older one only because it was manually
+// downgraded or has missed the upgrade to common.
+func (v *View) countsAsRunning(id, common string) bool {
+	versions := v.versionsOn(id)
+	if len(versions) == 0 {
+		return false
+	}
+
+	running := versions[0]
+	if running == common {
+		return true
+	}
+	if !v.older(running, common) {
+		return false
+	}
+
+	// A member that still keeps common was moved from it by a partial upgrade, unless it has missed the upgrade.
+	movedByPartialUpgrade := slices.Contains(versions, common) && !v.missedUpgrade(id, common)
+	return !movedByPartialUpgrade
 }
 
 // missedUpgrade reports whether another member was upgraded to version after the last turn of member id, which may
@@ -154,20 +160,7 @@ func (v *View) historyWith(version string) []string {
 // commonVersionBefore returns the version to roll back to from the version current, or "" if there is none. It prefers
 // the last other version that ran on all members, and otherwise takes the one that most members run or keep.
 func (v *View) commonVersionBefore(current string) string {
-	// The candidates are the versions that healthy members have, except those that are rejected or were never adopted.
-	holders := map[string]int{} // number of members that run or keep each version
-	var candidates []string     // in order of first appearance
-	for _, id := range v.healthyIDs() {
-		for _, version := range v.versionsOn(id) {
-			if holders[version] == 0 {
-				candidates = append(candidates, version)
-			}
-			holders[version]++
-		}
-	}
-	candidates = slices.DeleteFunc(candidates, func(version string) bool {
-		return v.neverAdoptedByFleet(version) || v.isRejected(version)
-	})
+	candidates, holders := v.rollbackCandidates()
 
 	history := slices.DeleteFunc(slices.Clone(v.Run.Ran), v.isRejected)
 	if ranOnAll := Before(history, current); slices.Contains(candidates, ranOnAll) {
@@ -182,6 +175,25 @@ func (v *View) commonVersionBefore(current string) string {
 		}
 	}
 	return mostHeld
+}
+
+// rollbackCandidates returns the versions that healthy members run or keep, in order of first appearance, except those
+// that are rejected or were never adopted. holders counts the members that have each version.
+func (v *View) rollbackCandidates() (candidates []string, holders map[string]int) {
+	holders = map[string]int{}
+	for _, id := range v.healthyIDs() {
+		for _, version := range v.versionsOn(id) {
+			if holders[version] == 0 {
+				candidates = append(candidates, version)
+			}
+			holders[version]++
+		}
+	}
+
+	candidates = slices.DeleteFunc(candidates, func(version string) bool {
+		return v.neverAdoptedByFleet(version) || v.isRejected(version)
+	})
+	return candidates, holders
 }
 
 // neverAdoptedByFleet reports whether version is beyond a fleet's target, and has never been its target. It then came
@@ -254,21 +266,27 @@ func (v *View) rollbackMismatch(id string, report tracking.Report) string {
 		return ""
 	}
 
-	// Until the member is done, its checks tell which version it will install.
-	outcome := report.Version
-	if !v.isFinished(report) {
-		checked := report.Checked
-		if checked == nil || checked.Run != v.Run.ID {
-			return "" // the member has not run its checks yet
-		}
-		if checked.Version != "" {
-			outcome = checked.Version
-		}
-	}
-
+	outcome := v.versionAfterRollback(report)
 	target := v.Run.Archive.Version
 	if outcome == "" || outcome == target {
 		return ""
 	}
 	return fmt.Sprintf("%s would end up running %s instead of %s", id, outcome, target)
+}
+
+// versionAfterRollback returns the version on which the rollback leaves the member that has written report, or "" if
+// that is not known yet. Until the member is done, its checks show which version it will install.
+func (v *View) versionAfterRollback(report tracking.Report) string {
+	if v.isFinished(report) {
+		return report.Version
+	}
+
+	checked := report.Checked
+	if checked == nil || checked.Run != v.Run.ID {
+		return "" // the member has not run its checks yet
+	}
+	if checked.Version != "" {
+		return checked.Version
+	}
+	return report.Version
 }

@@ -110,22 +110,19 @@ func (v *View) withoutBusy(due []string) (free []string, firstWait *tracking.Wai
 
 	for _, id := range due {
 		wait := v.busyWait(id)
-		if wait == nil {
+		if wait == nil || v.busyWaitIsOverdue(id) {
 			free = append(free, id)
-			continue
-		}
-
-		// A member normally ends its wait itself. If its engine hangs, it eventually gets a turn, which times out.
-		patience := v.Reports[id].Busy.Limit + v.Plan.Rules.MemberTimeout
-		runHasWaited := v.Local.WaitedFor[""]
-		if runHasWaited >= patience {
-			free = append(free, id)
-			continue
-		}
-
-		if firstWait == nil {
+		} else if firstWait == nil {
 			firstWait = wait
 		}
 	}
 	return free, firstWait
+}
+
+// busyWaitIsOverdue reports whether the run has waited too long for the busy member id. A member normally ends that
+// wait itself. If its engine hangs, it must eventually get a turn, which then times out.
+func (v *View) busyWaitIsOverdue(id string) bool {
+	patience := v.Reports[id].Busy.Limit + v.Plan.Rules.MemberTimeout
+	runHasWaited := v.Local.WaitedFor[""]
+	return runHasWaited >= patience
 }

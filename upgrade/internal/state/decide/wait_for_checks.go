@@ -64,24 +64,26 @@ func (v *View) waitForCheck(m cluster.Member) Step {
 		return Step{Wait: left}
 	}
 
-	// The member is unhealthy, so tell the operator what the run waits for.
-	var wait *tracking.Waiting
-	if v.OnTrial(id) {
-		// The binary on trial may be the cause.
-		wait = trialWait(id, v.Reports[id].Version)
-		wait.Message += "; it is not healthy, or does not answer"
-		wait.Do = "wait for the end of its trial, or bring it back" + orRetryWithout(id)
-	} else {
-		wait = &tracking.Waiting{
-			Gate:    GateAdmission,
-			Reason:  reasons.MemberUnhealthy,
-			Member:  id,
-			Message: id + " does not answer, and has not been checked",
-			Do:      "bring it back; the upgrade then continues automatically" + orRetryWithout(id),
-		}
-	}
+	wait := v.uncheckedMemberWait(id)
 	wait.Because = []string{id}
 	wait.Until = v.Now.Add(left)
 	wait.Owner = "the run's timeout for " + id
 	return v.recordWait(wait)
+}
+
+// uncheckedMemberWait explains to the operator that the run waits for the checks of the unhealthy member id.
+func (v *View) uncheckedMemberWait(id string) *tracking.Waiting {
+	if v.OnTrial(id) { // the binary on trial may be the cause
+		wait := trialWait(id, v.Reports[id].Version)
+		wait.Message += "; it is not healthy, or does not answer"
+		wait.Do = "wait for the end of its trial, or bring it back" + orRetryWithout(id)
+		return wait
+	}
+	return &tracking.Waiting{
+		Gate:    GateAdmission,
+		Reason:  reasons.MemberUnhealthy,
+		Member:  id,
+		Message: id + " does not answer, and has not been checked",
+		Do:      "bring it back; the upgrade then continues automatically" + orRetryWithout(id),
+	}
 }

@@ -45,15 +45,19 @@ func (v *View) recordWait(wait *tracking.Waiting) Step {
 		wait.Owner = "the run's timeout for " + wait.Member
 	}
 
-	// With several active turns, each stores its own reason. In Run.Waiting they would overwrite each other forever,
-	// and a member could miss that its restart was refused.
+	storeWaitOfTurn(&run, turn, wait)
+	return writeRun(run)
+}
+
+// storeWaitOfTurn stores in run why one of its turns is waiting. A lone turn uses Run.Waiting. Several turns each store
+// their own reason, or they would overwrite each other forever, and a member could miss that its restart was refused.
+func storeWaitOfTurn(run *tracking.Run, turn *tracking.Turn, wait *tracking.Waiting) {
 	if len(run.Turns) > 1 {
 		turn.Waiting = wait
-	} else {
-		turn.Waiting = nil
-		run.Waiting = wait
+		return
 	}
-	return writeRun(run)
+	turn.Waiting = nil
+	run.Waiting = wait
 }
 
 // waitReplacedBy returns the recorded wait reason that wait would replace, or nil if there is none.

@@ -159,10 +159,8 @@ func (v *View) grantAmong(due []string, laterCount, doneCount, total int) Step {
 		batch.maxTurns = 1
 	}
 
-	// Put the members that are not busy in their final order. If no canary has been judged on client traffic yet,
-	// nextCanary may move a member with traffic to the front.
 	free, busyWait := v.withoutBusy(due)
-	candidates, extendsCanary := v.nextCanary(v.byFitness(v.byZone(v.deferredLast(free))))
+	candidates, extendsCanary := v.inFinalTurnOrder(free)
 	batch.extendsCanary = extendsCanary
 	busyCount := len(due) - len(free)
 	batch.remaining = len(candidates) + busyCount + laterCount
@@ -177,6 +175,15 @@ func (v *View) grantAmong(due []string, laterCount, doneCount, total int) Step {
 		return v.recordWait(busyWait)
 	}
 	return Step{}
+}
+
+// inFinalTurnOrder sorts the members that are free to take a turn. Each rule overrides those before it. extendsCanary
+// is true if the first member is a further canary, because none has been judged on client traffic yet.
+func (v *View) inFinalTurnOrder(free []string) (ordered []string, extendsCanary bool) {
+	ordered = v.deferredLast(free)
+	ordered = v.byZone(ordered)
+	ordered = v.byFitness(ordered)
+	return v.nextCanary(ordered)
 }
 
 // grantToAdmitted returns the step that grants turns to the candidates that pass the admission gate, for as long as
@@ -286,10 +293,14 @@ func (v *View) beginWave(run *tracking.Run, first string, batch grantBatch) {
 	}
 	run.Wave = wave
 
-	// Only a run with concurrent turns shows its waves in the transcript.
-	if !v.InWaves() {
-		return
+	if v.InWaves() { // only a run with concurrent turns shows its waves in the transcript
+		v.logWaveStart(run, isLeader, batch)
 	}
+}
+
+// logWaveStart adds the transcript line for run.Wave, which has just begun. isLeader is true for the leader's own wave.
+func (v *View) logWaveStart(run *tracking.Run, isLeader bool, batch grantBatch) {
+	wave := run.Wave
 	members := humanize.Count(min(wave.Size, batch.remaining), "member", "members")
 	switch {
 	case isLeader && !v.Standalone():

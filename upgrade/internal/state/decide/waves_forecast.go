@@ -102,13 +102,11 @@ func (v *View) forecast(rules tracking.Rules, current tracking.Wave, due []strin
 		result.Notes = append(result.Notes, subject+" no zone; members without a zone count as one zone")
 	}
 
-	// A round of concurrent turns takes as long as one turn. Each voter and the leader need a round of their own, and
-	// each change of zone may split a round in two.
-	rounds := coming.rounds + remaining.voters + remaining.leaders
+	rounds := coming.rounds + remaining.voters + remaining.leaders // each voter and the leader go alone
 	if settings.ByZone && result.AtOnce > 1 {
-		rounds += max(0, len(remaining.zones)-1)
+		rounds += remaining.zoneChanges()
 	}
-	result.Left = time.Duration(rounds) * v.turnTime(rules)
+	result.Left = time.Duration(rounds) * v.turnTime(rules) // concurrent turns take as long as one
 	return result
 }
 
@@ -118,6 +116,18 @@ type remainingMembers struct {
 	voters  int            // members that the quorum depends on, which go one at a time
 	others  int            // members that may go together
 	zones   map[string]int // the others, by zone
+}
+
+// zoneChanges returns how often a rollout by zone has to move on to another zone. Each change may split a round of
+// concurrent turns in two.
+func (r remainingMembers) zoneChanges() int {
+	return max(0, len(r.zones)-1)
+}
+
+// nonVotersAmong returns how many of the last left members may go together. Voters come last, so a wave takes the
+// other members first.
+func (r remainingMembers) nonVotersAmong(left int) int {
+	return max(0, left-r.voters)
 }
 
 // groupRemaining counts the members in due.
@@ -180,9 +190,7 @@ func (v *View) predictWaves(
 		turns := max(0, min(planned-ended, left))
 		prediction.sizes = append(prediction.sizes, ended+turns)
 
-		// Voters come last, so the wave takes the other members first.
-		othersLeft := max(0, left-remaining.voters)
-		group := min(turns, othersLeft)
+		group := min(turns, remaining.nonVotersAmong(left))
 		prediction.rounds += (group + concurrency - 1) / concurrency // rounded up
 		prediction.largestGroup = max(prediction.largestGroup, group)
 

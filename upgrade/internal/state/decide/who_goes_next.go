@@ -2,8 +2,11 @@ package decide
 
 import (
 	"fmt"
+	"iter"
 	"slices"
+	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -62,37 +65,34 @@ func (v *View) grant() Step {
 	var due, dueLeader []string
 	done := 0
 
-	// Collect the members that await a turn: the non-voters in the first pass, and the voters in the second.
-	for _, votersPass := range []bool{false, true} {
-		for _, member := range participants {
-			id := string(member.ID)
-			if member.Voter != votersPass || inTurnOrFailed[id] {
-				continue
-			}
+	for member := range nonVotersFirst(participants) {
+		id := string(member.ID)
+		if inTurnOrFailed[id] {
+			continue
+		}
 
-			report := v.Reports[id]
-			if mismatch := v.mismatchUnlessCheckFailed(id, report); mismatch != "" {
-				return v.failNotReady(id, reasons.NoPrevious, mismatch, done)
-			}
-			if v.isFinished(report) {
-				done++
-				continue
-			}
+		report := v.Reports[id]
+		if mismatch := v.mismatchUnlessCheckFailed(id, report); mismatch != "" {
+			return v.failNotReady(id, reasons.NoPrevious, mismatch, done)
+		}
+		if v.isFinished(report) {
+			done++
+			continue
+		}
 
-			// No member is changed before all have passed their checks.
-			check := report.Checked
-			if check == nil || check.Run != v.Run.ID {
-				return v.waitForCheck(member)
-			}
-			if check.Text != "" {
-				return v.checkFailed(id, *check, done)
-			}
+		// No member is changed before all have passed their checks.
+		check := report.Checked
+		if check == nil || check.Run != v.Run.ID {
+			return v.waitForCheck(member)
+		}
+		if check.Text != "" {
+			return v.checkFailed(id, *check, done)
+		}
 
-			if member.Leader {
-				dueLeader = []string{id}
-			} else {
-				due = append(due, id)
-			}
+		if member.Leader {
+			dueLeader = []string{id}
+		} else {
+			due = append(due, id)
 		}
 	}
 
@@ -104,6 +104,22 @@ func (v *View) grant() Step {
 		return v.grantAmong(dueLeader, 0, done, len(participants))
 	}
 	return v.finish(done)
+}
+
+// nonVotersFirst yields the non-voters among members, and then the voters, each in their original order.
+func nonVotersFirst(members []cluster.Member) iter.Seq[cluster.Member] {
+	return func(yield func(cluster.Member) bool) {
+		for _, member := range members {
+			if !member.Voter && !yield(member) {
+				return
+			}
+		}
+		for _, member := range members {
+			if member.Voter && !yield(member) {
+				return
+			}
+		}
+	}
 }
 
 // waitForAdmission records wait as the reason why no turn can be granted, and fails the run once the wait has lasted
@@ -118,12 +134,8 @@ func (v *View) waitForAdmission(wait *tracking.Waiting) Step {
 		blamed = wait.Because[0]
 	}
 
-	// The timer keeps running for as long as the run waits at this gate, even if the reason changes.
 	timeout := v.Plan.Rules.MemberTimeout
-	left := timeout
-	if recorded := v.Run.Waiting; recorded != nil && recorded.Gate == wait.Gate {
-		left -= v.Local.WaitedFor[""] // the age of the run's own wait
-	}
+	left := timeout - v.timeWaitedAtGate(wait.Gate)
 	if left <= 0 {
 		return v.FailRun(v.Draft(), blamed, wait.Reason, fmt.Sprintf("%s, for %v", wait.Message, timeout))
 	}
@@ -136,6 +148,15 @@ func (v *View) waitForAdmission(wait *tracking.Waiting) Step {
 	step := v.recordWait(wait)
 	step.Wait = Soonest(step.Wait, left)
 	return step
+}
+
+// timeWaitedAtGate returns for how long the run has waited at gate, even if the reason has changed meanwhile. It
+// returns 0 if the run does not wait there.
+func (v *View) timeWaitedAtGate(gate string) time.Duration {
+	if recorded := v.Run.Waiting; recorded != nil && recorded.Gate == gate {
+		return v.Local.WaitedFor[""] // the age of the run's own wait
+	}
+	return 0
 }
 
 // noTurnGranted reports whether no member has had a turn in r.

@@ -17,10 +17,7 @@ func (v *View) byZone(due []string) []string {
 		return due
 	}
 
-	currentZone := v.Reports[v.Run.LastMember].Zone
-	if len(v.Run.Turns) > 0 {
-		currentZone = v.Run.Turns[0].Zone
-	}
+	currentZone := v.zoneInProgress()
 
 	exclusive := map[string]bool{}
 	for _, m := range v.Members {
@@ -51,6 +48,14 @@ func (v *View) byZone(due []string) []string {
 		sorted = append(sorted, inZone[zone]...)
 	}
 	return append(sorted, last...)
+}
+
+// zoneInProgress returns the zone of the first active turn, or else that of the member on which the run last worked.
+func (v *View) zoneInProgress() string {
+	if len(v.Run.Turns) > 0 {
+		return v.Run.Turns[0].Zone
+	}
+	return v.Reports[v.Run.LastMember].Zone
 }
 
 // otherZone enforces Rollout.ByZone. It returns a wait reason if a member of another zone has a competing turn or may

@@ -174,16 +174,20 @@ func (m *moment) memberFindings() []Finding {
 		merged.Members = append(merged.Members, trouble.Member.ID)
 	}
 
-	// The headline of a Trouble has no subject yet.
 	for i := range findings {
-		finding := &findings[i]
-		finding.Headline = m.subject(finding.Members[0]) + " " + finding.Headline
-		if others := finding.Members[1:]; len(others) > 0 {
-			finding.Headline += " (also " + names(others) + ")"
-		}
-		finding.Members = truncateMembers(finding.Members)
+		m.nameAffectedMembers(&findings[i])
 	}
 	return findings
+}
+
+// nameAffectedMembers completes a merged finding, whose headline has no subject yet. The first member becomes the
+// subject, and the others follow in parentheses. It then shortens the finding's list of members.
+func (m *moment) nameAffectedMembers(finding *Finding) {
+	finding.Headline = m.subject(finding.Members[0]) + " " + finding.Headline
+	if others := finding.Members[1:]; len(others) > 0 {
+		finding.Headline += " (also " + names(others) + ")"
+	}
+	finding.Members = truncateMembers(finding.Members)
 }
 
 // subject returns the name of the member id in a headline, which is "The server" if it is standalone.

@@ -144,18 +144,24 @@ func MayRestoreRejected(s *api.Status) bool {
 	}
 
 	if IsRollback(s.Run) {
-		if target == s.Run.To {
-			return false // it repeats the last rollback
-		}
-		// The release that the last rollback has left was rejected. So may any other be, unless it is older than a
-		// running version.
-		return target == s.Run.From || compareWithRunning(s, target) >= 0
+		return mayBeRejectedAfterRollback(s, target)
 	}
 
 	if Undoes(s) && target == s.Run.From {
 		return false // it undoes the last upgrade
 	}
 	return compareWithRunning(s, target) > 0 // the target is newer than the running versions
+}
+
+// mayBeRejectedAfterRollback reports whether target may be a rejected release, given that the last run was a rollback.
+func mayBeRejectedAfterRollback(s *api.Status, target string) bool {
+	switch target {
+	case s.Run.To:
+		return false // the last rollback has restored it
+	case s.Run.From:
+		return true // the last rollback has rejected it
+	}
+	return compareWithRunning(s, target) >= 0 // only a release older than a running version is safe
 }
 
 // compareWithRunning returns -1 if target is older than any of the running versions. Otherwise it returns 1 if target

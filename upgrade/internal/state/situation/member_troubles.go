@@ -149,6 +149,11 @@ func (m *moment) judgeTurn(member *api.StatusMember) {
 		return
 	}
 
+	m.addTurnDeadline(trouble, member)
+}
+
+// addTurnDeadline adds to the trouble of an upgrading member what will happen at that member's deadline, and when.
+func (m *moment) addTurnDeadline(trouble *Trouble, member *api.StatusMember) {
 	switch {
 	case member.PutBackAt != nil && Reversible(&m.Status, *member):
 		// The member will restore its service without help.

@@ -138,22 +138,26 @@ func (p *plan) repair(damaged []string) {
 	if len(damaged) == 0 {
 		return
 	}
-	status := &p.Status
 
 	// Members are repaired one at a time, since each is down meanwhile.
 	id := damaged[0]
 	rebuild := Step{Text: "stop " + id + ", move its replicated data away, and let it rejoin the cluster"}
 	declare := Step{Text: "declare it repaired", Command: []string{"repaired"}, Member: id}
 
-	// A rollback or the rest of an upgrade may still heal the member. The repair then goes last, and otherwise first.
-	restOfUpgradeMayHeal := cannotFollow(status) && !Finished(status) // the old version mishandles the new log entries
-	mayHeal := Working(status) || analysis(status).Alarm != "" || restOfUpgradeMayHeal
-	if mayHeal {
+	// The repair goes last if it may turn out to be unnecessary, and otherwise first.
+	if damageMayHeal(&p.Status) {
 		rebuild.Text = "if the damage stays, " + rebuild.Text
 		p.steps = append(p.steps, rebuild, declare)
 		return
 	}
 	p.steps = append([]Step{rebuild, declare}, p.steps...)
+}
+
+// damageMayHeal reports whether a damaged replica may still be healed by the run in progress, by a rollback after an
+// alarm, or by the rest of an upgrade whose old version mishandles the new log entries.
+func damageMayHeal(s *api.Status) bool {
+	restOfUpgradeMayHeal := cannotFollow(s) && !Finished(s)
+	return Working(s) || analysis(s).Alarm != "" || restOfUpgradeMayHeal
 }
 
 // migrationFailed reports whether no fleet member serves because a release has begun an irreversible schema migration,

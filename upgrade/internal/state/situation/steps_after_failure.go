@@ -12,13 +12,7 @@ import (
 func (p *plan) afterFailure() {
 	status := &p.Status
 	run := p.Run
-	member := value(run.FailedMember)
-
-	advice := failureReason(run)
-	if value(run.Reason) == reasons.MemberTimeout && stuckOnRelease(status, member) {
-		// A retry would spread that release.
-		advice = ReasonOf(reasons.NoWayBack)
-	}
+	advice := p.adviceForFailedRun()
 	ways := advice.Then // the set of recoveries that suit this failure
 	canRetry := Allows(status, "retry") && p.whyArchiveUnusable() == ""
 	retry := retryCommand(status, ways)
@@ -37,12 +31,27 @@ func (p *plan) afterFailure() {
 	}
 	p.completeRollback(retry)
 
-	// Offer a rollback, unless a step above has done so, or the failure has no recovery at all.
-	suggestsRollback := slices.ContainsFunc(p.steps, func(s Step) bool { return slices.Contains(s.Command, "rollback") })
-	if ways != 0 && !suggestsRollback {
+	hasRecovery := ways != 0
+	if !p.hasRollbackStep() && hasRecovery {
 		p.rollback()
 	}
 	p.add("dismiss this run; changes no member", "unstage")
+}
+
+// adviceForFailedRun returns the advice for the reason why the run has failed. A member that has timed out and is stuck
+// on the release counts as unable to roll back, because a retry would spread that release.
+func (p *plan) adviceForFailedRun() Reason {
+	member := value(p.Run.FailedMember)
+	advice := failureReason(p.Run)
+	if value(p.Run.Reason) == reasons.MemberTimeout && stuckOnRelease(&p.Status, member) {
+		return ReasonOf(reasons.NoWayBack)
+	}
+	return advice
+}
+
+// hasRollbackStep reports whether one of the steps added so far suggests a rollback.
+func (p *plan) hasRollbackStep() bool {
+	return slices.ContainsFunc(p.steps, func(s Step) bool { return slices.Contains(s.Command, "rollback") })
 }
 
 // retryCommand returns the command that retries the failed run, with the flags that the recoveries in ways need.

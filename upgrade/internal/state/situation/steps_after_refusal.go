@@ -34,16 +34,7 @@ func afterMissingBinary(s *api.Status, refusal *api.Refusal, excluded []string) 
 	leftOut := append([]string{refusal.Member}, excluded...)
 	othersRemain := slices.ContainsFunc(rollback.Members, func(id string) bool { return !slices.Contains(leftOut, id) })
 	if refusal.Member != "" && othersRemain {
-		// Also leave out the members that the status already lists as unable to roll back.
-		leftOut = append(leftOut, rollback.Cannot...)
-		slices.Sort(leftOut)
-		leftOut = slices.Compact(leftOut)
-
-		// RollbackCommand reads its flags from a status, so give it a copy: Cannot supplies the members to exclude, and
-		// Further makes it name the target with --to.
-		draft := *s
-		draft.Rollback = &api.StatusRollback{To: rollback.To, Members: rollback.Members, Cannot: leftOut, Further: true}
-		return step("roll back without "+names(leftOut), RollbackCommand(&draft)...)
+		return stepToRollBackWithout(s, rollback, leftOut)
 	}
 
 	// A fleet can also roll back from an archive.
@@ -54,6 +45,24 @@ func afterMissingBinary(s *api.Status, refusal *api.Refusal, excluded []string) 
 
 	return step("to downgrade anyway, pack the old version with a higher --counter and install it",
 		startCommand(s, File)...)
+}
+
+// stepToRollBackWithout returns the step that performs rollback without the members in leftOut, and without those that
+// rollback already lists as unable to roll back.
+func stepToRollBackWithout(s *api.Status, rollback *api.StatusRollback, leftOut []string) Step {
+	leftOut = append(leftOut, rollback.Cannot...)
+	slices.Sort(leftOut)
+	leftOut = slices.Compact(leftOut)
+
+	// RollbackCommand reads its flags from a status, so give it a copy.
+	draft := *s
+	draft.Rollback = &api.StatusRollback{
+		To:      rollback.To,
+		Members: rollback.Members,
+		Cannot:  leftOut, // the command excludes these members
+		Further: true,    // the command names the target with --to
+	}
+	return step("roll back without "+names(leftOut), RollbackCommand(&draft)...)
 }
 
 // afterUnreadableData returns the step after a rollback was refused because its target cannot read the data of member.

@@ -76,13 +76,7 @@ func (p *plan) recoverFleetMembers() {
 		p.add(SeparateDuplicates)
 	}
 
-	// A healthy member that stays behind is stuck. But while others are catching up, one that still serves is probably
-	// only queued behind them.
-	othersCatchUp := len(p.Fleet.CatchingUp) > 0
-	stuck := ids(status, func(m api.StatusMember) bool {
-		onlyQueued := othersCatchUp && m.NotServing == ""
-		return m.Healthy && m.Behind != "" && !onlyQueued
-	})
+	stuck := p.membersStuckBehind()
 	if len(stuck) == 0 || lostRollback(status) != "" {
 		return
 	}
@@ -92,6 +86,16 @@ func (p *plan) recoverFleetMembers() {
 		text += " (from an image of " + p.Run.To + ")"
 	}
 	p.add(text)
+}
+
+// membersStuckBehind returns the healthy fleet members that cannot catch up. While others are catching up, it omits
+// those that still serve, which are probably only queued.
+func (p *plan) membersStuckBehind() []string {
+	othersCatchUp := len(p.Fleet.CatchingUp) > 0
+	return ids(&p.Status, func(m api.StatusMember) bool {
+		onlyQueued := othersCatchUp && m.NotServing == ""
+		return m.Healthy && m.Behind != "" && !onlyQueued
+	})
 }
 
 // notServing returns the IDs of the members that are out of service for reason.
@@ -133,17 +137,21 @@ func (p *plan) atRest() {
 	case mixedVersions, p.anyMemberWith(Drifted), len(p.notServing(reasons.Outdated)) > 0:
 		p.add("install the release that should run everywhere", p.installCommand()...)
 	default:
-		// Nothing is urgent. A commit is advisable only while the plan has no other step. The fix for a blocked feed
-		// should not count as such a step, so decide about the commit before adding that fix.
-		suggestCommit := p.commitAdvisable()
-		p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
-		if suggestCommit {
-			p.add("make "+names(p.versions())+" final (no rollback)", "commit")
-		}
+		p.addRoutineSteps()
 	}
 
 	p.rollback()
 	p.endAlarm()
+}
+
+// addRoutineSteps adds the steps for when nothing is urgent: the fix for a blocked feed, and a commit.
+func (p *plan) addRoutineSteps() {
+	// Any step in the plan makes a commit inadvisable. The fix for the feed should not, so decide before adding it.
+	suggestCommit := p.commitAdvisable()
+	p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
+	if suggestCommit {
+		p.add("make "+names(p.versions())+" final (no rollback)", "commit")
+	}
 }
 
 // releaseIsSuspect reports whether there is an alarm, or a member is degraded or fails its readiness check.

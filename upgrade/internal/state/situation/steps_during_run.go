@@ -80,21 +80,7 @@ func (p *plan) continueOrWatchRun() {
 func (p *plan) replaceOrStopRun() {
 	status := &p.Status
 
-	// The retry excludes the members that are down and block the run, and repeats the exclusion of any that are still
-	// down from before.
-	down := p.awaitedDown()
-	retry := append([]string{"retry"}, exclusionFlags(status, down)...)
-	if len(down) > 0 && p.Fleet == nil {
-		p.add("continue without "+names(down)+", if permanently lost", retry...)
-	}
-
-	// With the quorum at risk, offer the retry even if it only repeats earlier exclusions. It must exclude some member,
-	// because no other retry can replace a run in progress.
-	excludesMember := slices.Contains(retry, "--forget")
-	if len(down) == 0 && waitsFor(status, reasons.QuorumAtRisk) && excludesMember {
-		p.add("continue", retry...)
-	}
-
+	p.offerRetryDuringRun()
 	if RollbackCancels(status) && p.rollbackAdvisable() {
 		p.add("cancel and roll back to "+Target(status), RollbackCommand(status)...)
 	}
@@ -106,5 +92,22 @@ func (p *plan) replaceOrStopRun() {
 	blocked := waitsForOperator(status) || waitsFor(status, reasons.MemberBusy)
 	if blocked || upgradeWithdrawn(status) {
 		p.add("stop the "+Kind(p.Run), "cancel")
+	}
+}
+
+// offerRetryDuringRun adds a retry that excludes the members that are down and block the run. It also repeats the
+// exclusion of any that are still down from before.
+func (p *plan) offerRetryDuringRun() {
+	status := &p.Status
+	down := p.awaitedDown()
+	retry := append([]string{"retry"}, exclusionFlags(status, down)...)
+	if len(down) > 0 && p.Fleet == nil {
+		p.add("continue without "+names(down)+", if permanently lost", retry...)
+	}
+
+	// With the quorum at risk, offer the retry even if it only repeats earlier exclusions.
+	canReplaceRun := slices.Contains(retry, "--forget") // only a retry that excludes a member can
+	if len(down) == 0 && waitsFor(status, reasons.QuorumAtRisk) && canReplaceRun {
+		p.add("continue", retry...)
 	}
 }
