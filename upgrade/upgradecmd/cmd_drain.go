@@ -48,18 +48,7 @@ func runDrain(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-
-	opt := api.DrainOptions{
-		Member: before.ObservedBy, Skip: s.runOptions.Skip, AllowOutage: s.runOptions.AllowOutage, Follows: "none",
-	}
-	if len(args) == 1 {
-		opt.Member = args[0]
-	}
-	// The failure of a restart refuses the drain. Follows exempts one that had already ended before this command began.
-	if last := before.RollingRestart; last != nil && !last.InProgress() {
-		opt.Follows = last.ID
-	}
-
+	opt := s.drainOptionsFor(args, &before)
 	d := &drain{s: s, c: c, opt: opt, before: before}
 	d.warn(&before)
 
@@ -85,6 +74,21 @@ func runDrain(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
+// drainOptionsFor returns the request to drain the member named in args, or else the one that has responded.
+// The server refuses a drain after a failed restart, so Follows exempts one that ended before this command began.
+func (s *session) drainOptionsFor(args []string, before *api.Status) api.DrainOptions {
+	opt := api.DrainOptions{
+		Member: before.ObservedBy, Skip: s.runOptions.Skip, AllowOutage: s.runOptions.AllowOutage, Follows: "none",
+	}
+	if len(args) == 1 {
+		opt.Member = args[0]
+	}
+	if last := before.RollingRestart; last != nil && !last.InProgress() {
+		opt.Follows = last.ID
+	}
+	return opt
+}
+
 // A drain is the state of one drain command.
 type drain struct {
 	s      *session
@@ -105,21 +109,26 @@ func (d *drain) request(ctx context.Context) error {
 		d.unsure = true // the server may have made the reservation all the same
 	}
 
-	// If the drain is still pending, record the cause of the wait in d.waitFor, unless that cause is unchanged.
-	refusal := asRefusal(err)
-	if refusal == nil || refusal.Reason != reasons.DrainPending || refusal.Message == d.waitFor {
-		return err
-	}
-	d.waitFor = refusal.Message
-
-	// If the new cause concerns the member to drain, check for warnings again. A run may have ended while the command
-	// waited, and its release is then under observation.
-	if refusal.Member == d.opt.Member {
-		if now, err := d.c.Status(ctx); err == nil {
-			d.warn(&now)
-		}
+	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.DrainPending {
+		d.recordWait(ctx, refusal)
 	}
 	return err
+}
+
+// recordWait stores in d.waitFor why the drain is pending. If that cause is new and concerns the member to drain, it
+// checks for warnings again: a run may have ended during the wait, and its release is then under observation.
+func (d *drain) recordWait(ctx context.Context, pending *api.Refusal) {
+	if pending.Message == d.waitFor {
+		return
+	}
+	d.waitFor = pending.Message
+
+	if pending.Member != d.opt.Member {
+		return
+	}
+	if now, err := d.c.Status(ctx); err == nil {
+		d.warn(&now)
+	}
 }
 
 // warn prints what the operator should know before the member is stopped in the state now, unless it has done so before.

@@ -96,7 +96,12 @@ func (s *session) doPutBack(ctx context.Context, plan *putback.Plan) error {
 	}
 	s.reportPutBack(plan, outcome, answers)
 
-	// The command succeeds only once the server answers.
+	return putBackResult(plan, outcome, answers)
+}
+
+// putBackResult returns the command's result after a local rollback. It is nil only if the restored server has started
+// and responds. answers is whether it responds.
+func putBackResult(plan *putback.Plan, outcome putback.Outcome, answers bool) error {
 	switch {
 	case outcome.Refused != "":
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New(plan.To + " does not start: " + outcome.Refused)}
@@ -327,31 +332,39 @@ func startedText(p *putback.Plan, out putback.Outcome) string {
 		return to + ", which has exited"
 	}
 	if out.Server == 0 {
-		text := to + ", but it is not running yet; start the server"
-		switch {
-		case p.Name != "": // the name of the supervisor
-			text += " by " + term.Clean(p.Name)
-		case len(p.Args()) > 0:
-			text += " as it was:  " + term.Clean(shellquote.Join(p.Args()...))
-		}
-		return text
+		return to + ", but it is not running yet; " + howToStartText(p)
 	}
+	who := startedByText(p, out)
+	return fmt.Sprintf("%s, %s: %s", to, processText(out.Server), who)
+}
 
-	var who string
+// howToStartText asks the operator to start the server, by its supervisor or with its former command line if known.
+func howToStartText(p *putback.Plan) string {
+	switch {
+	case p.Name != "": // the name of the supervisor
+		return "start the server by " + term.Clean(p.Name)
+	case len(p.Args()) > 0:
+		return "start the server as it was:  " + term.Clean(shellquote.Join(p.Args()...))
+	}
+	return "start the server"
+}
+
+// startedByText describes which process has started the restored server.
+func startedByText(p *putback.Plan, out putback.Outcome) string {
 	switch out.Starter {
 	case putback.Supervisor:
-		who = "its supervisor has started it"
-		if p.Name != "" {
-			who = term.Clean(p.Name) + " has started it"
+		if p.Name != "" { // the name of the supervisor
+			return term.Clean(p.Name) + " has started it"
 		}
+		return "its supervisor has started it"
 	case putback.Watchdog:
-		who = "the watchdog has started it"
+		return "the watchdog has started it"
 	case putback.Parent: // the old process of a hand-over
-		who = "it never stopped"
+		return "it never stopped"
 	case putback.Command:
-		who = "this command has started it"
+		return "this command has started it"
 	}
-	return fmt.Sprintf("%s, %s: %s", to, processText(out.Server), who)
+	return ""
 }
 
 // processText names the process of [putback.Outcome].

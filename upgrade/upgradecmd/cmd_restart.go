@@ -54,12 +54,7 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 
 	s.warn("flags and environment stay as they were, unless a supervisor starts the process")
 	if !now.Startable {
-		consequence := "that member stays down"
-		if now.HandOver {
-			consequence = "its old process takes over"
-		}
-		s.warn("the application has no Startable hook, so a bad setting shows only when the first member starts; " +
-			"the restart then stops, and " + consequence)
+		s.warn(noStartableHookText(&now))
 	}
 
 	who := cmp.Or(term.Clean(strings.Join(opts.Members, ", ")), "all members")
@@ -85,6 +80,16 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 	}
 	s.printWatchHint()
 	return nil
+}
+
+// noStartableHookText describes the risk of restarting an application that cannot validate its settings beforehand.
+func noStartableHookText(now *api.Status) string {
+	consequence := "that member stays down"
+	if now.HandOver {
+		consequence = "its old process takes over"
+	}
+	return "the application has no Startable hook, so a bad setting shows only when the first member starts; " +
+		"the restart then stops, and " + consequence
 }
 
 // restartOptions validates the flags of the restart command, and returns the request to restart members.
@@ -127,15 +132,7 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 	kind := situation.RestartKind(now.RollingRestart)
 	s.reporter.Doing("watching the " + kind)
 
-	// Print a line only if it differs from the previous one.
-	shown := ""
-	say := func(word, text string) {
-		if text != shown {
-			shown = text
-			s.reporter.Line(tracking.Line{At: time.Now().UTC(), Type: word, Text: text})
-		}
-	}
-
+	say := s.printerWithoutRepeats()
 	watched := *now
 	lostAt := time.Now()
 	for event, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &watched}) {
@@ -167,6 +164,17 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 		}
 	}
 	return s.reportRestartResult(now)
+}
+
+// printerWithoutRepeats returns a function that prints a progress line, unless its text equals the previous one.
+func (s *session) printerWithoutRepeats() func(word, text string) {
+	shown := ""
+	return func(word, text string) {
+		if text != shown {
+			shown = text
+			s.reporter.Line(tracking.Line{At: time.Now().UTC(), Type: word, Text: text})
+		}
+	}
 }
 
 // restartProgressText describes how far the rolling restart in now has come.

@@ -137,18 +137,24 @@ func describeRollback(template *api.StatusRun, previousID *string, before *api.S
 		rollback.To = preview.to
 	}
 
-	// Report that the rollback undoes the previous run only if that is certain.
-	switch {
-	case situation.Idle(*before):
-		// The previous run was removed, and may never have started.
-	case template.RetryOf != nil:
-		// The previous run is a retry, and a rollback refers to the first attempt instead.
-	case before.Rollback != nil && !situation.Undoes(before):
-		// The previous run has not started, or no member runs its version.
-	default:
+	if certainlyUndoesPrevious(template, before) {
 		rollback.RollbackOf = previousID
 	}
 	return rollback
+}
+
+// certainlyUndoesPrevious reports whether a new rollback is known to undo the run previous. before is the status from
+// before the rollback was requested.
+func certainlyUndoesPrevious(previous *api.StatusRun, before *api.Status) bool {
+	switch {
+	case situation.Idle(*before):
+		return false // the previous run was removed, and may never have started
+	case previous.RetryOf != nil:
+		return false // the previous run is a retry, and a rollback refers to the first attempt instead
+	case before.Rollback != nil && !situation.Undoes(before):
+		return false // the previous run has not started, or no member runs its version
+	}
+	return true
 }
 
 // rollbackHint returns the command that repeats this rollback, with the target that the operator has named.

@@ -31,12 +31,10 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 		return s.reportNothingToRollBack(before)
 	}
 
-	// The output and the watch read the pending rollback from the status, so add it to a copy of the run there.
-	run := *before.Run
-	run.GoesBack = describePendingRollback(ctx, c, id, &before)
-	before.Run = &run
+	pending := describePendingRollback(ctx, c, id, &before)
+	before = withPendingRollback(before, pending) // the output and the watch read it from the status
 
-	fields := map[string]any{"run": id, "to": run.GoesBack.To, "cancels": run.ID}
+	fields := map[string]any{"run": id, "to": pending.To, "cancels": before.Run.ID}
 	s.done("back", screen.PendingRollbackText(&before), fields)
 	s.printText(func(v term.View) []string { return screen.HeldUpLines(v, &before) })
 	if !flagBool(s.cmd, "watch") {
@@ -46,6 +44,14 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total, wantsRollback: true}
 	return w.toEnd(ctx)
+}
+
+// withPendingRollback returns a copy of status in which rollback is to follow the run. The original run is unchanged.
+func withPendingRollback(status api.Status, rollback *api.StatusBack) api.Status {
+	run := *status.Run
+	run.GoesBack = rollback
+	status.Run = &run
+	return status
 }
 
 // requestRollbackNow sends the request to cancel the upgrade and roll it back, and returns the ID of the resulting run.
@@ -99,18 +105,7 @@ func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.
 	s.warnOfTarget(before)
 	s.warnOfRestart(ctx, c)
 
-	to := cmp.Or(term.Clean(deref(before.Run.BackTo)), "the previous version")
-	var effect string
-	if situation.Single(before) {
-		effect = "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
-	} else {
-		// The rollback inherits the waves and limits of the upgrade, except where flags override them.
-		settings := rollout.Resolve(s.runOptions.Rollout, situation.Rollout(before))
-		pace := cmp.Or(screen.WithFlags(settings), ", one at a time")
-		effect = "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
-			term.Clean(before.Run.To) + " roll back to " + to + pace + "."
-	}
-
+	effect := s.rollbackNowEffect(before)
 	name := term.ShortRun(before.Run.ID)
 	return s.confirm(ctx, confirmation{
 		required:     "run " + name + " is running; confirmation is required to cancel it and roll back",
@@ -119,4 +114,18 @@ func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.
 		question:     "Cancel it and roll back? [y/N] ",
 		ifDeclined:   "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
+}
+
+// rollbackNowEffect describes what "rollback --now" does to the upgrade in before.
+func (s *session) rollbackNowEffect(before *api.Status) string {
+	to := cmp.Or(term.Clean(deref(before.Run.BackTo)), "the previous version")
+	if situation.Single(before) {
+		return "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
+	}
+
+	// The rollback inherits the waves and limits of the upgrade, except where flags override them.
+	settings := rollout.Resolve(s.runOptions.Rollout, situation.Rollout(before))
+	pace := cmp.Or(screen.WithFlags(settings), ", one at a time")
+	return "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
+		term.Clean(before.Run.To) + " roll back to " + to + pace + "."
 }

@@ -69,23 +69,13 @@ func nextAfterStage(v term.View, before *api.Status, staged api.Staged) []string
 
 // openUpload opens the archive to upload, connects, and returns the archive, the client and the current status.
 func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, client, api.Status, error) {
-	var (
-		c         client
-		before    api.Status
-		serverErr error
-	)
-	// admit applies the server's size limit, so it has to connect, which sets the variables above. It records a failure
-	// in serverErr instead of returning it, so that the file is still read if the server is unreachable.
-	admit := func(size int64) error {
-		if c == nil {
-			c, before, serverErr = s.begin(ctx, nil, "")
-		} else { // openArchive calls admit again after a download; reuse the client, to avoid another login
-			before, serverErr = c.Status(ctx)
-		}
-		return checkSize(size, &before)
-	}
-
+	server := &uploadServer{s: s}
+	admit := func(size int64) error { return server.admit(ctx, size) }
 	opened, fileErr := s.openArchive(ctx, name, admit)
+	c := server.c
+	before := server.status
+	serverErr := server.err
+
 	file := &archiveFile{Archive: opened, name: name}
 	if fileErr != nil {
 		// If the command was interrupted, report the server's error. Otherwise the invalid file takes precedence.
@@ -103,6 +93,25 @@ func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, cl
 		file.Close()
 	}
 	return file, c, before, serverErr
+}
+
+// An uploadServer is the connection to the server that will receive an archive, made while that archive is opened.
+type uploadServer struct {
+	s      *session
+	c      client     // nil until connected
+	status api.Status // from the latest request
+	err    error      // of the latest request
+}
+
+// admit reads the server's status, and refuses an archive whose size exceeds the server's limit. It stores a failed
+// request in u.err instead of returning it, so that the archive is still read if the server is unreachable.
+func (u *uploadServer) admit(ctx context.Context, size int64) error {
+	if u.c == nil {
+		u.c, u.status, u.err = u.s.begin(ctx, nil, "")
+	} else { // a second call, after a download; reuse the client, to avoid another login
+		u.status, u.err = u.c.Status(ctx)
+	}
+	return checkSize(size, &u.status)
 }
 
 // isBeingInstalled reports whether the uploaded archive is the one that a run in progress is already installing.
@@ -136,8 +145,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 		if cause := context.Cause(ctx); isStall(cause) { // the body has cancelled the request
 			return staged, cause
 		}
-		// After an interruption, the server may still stage an archive that it has received in full.
-		if ctx.Err() != nil && body.sentAll() {
+		if ctx.Err() != nil && body.sentAll() { // the server may still stage an archive that it has received in full
 			s.explainInterruptedUpload(ctx, c, file)
 		}
 		return staged, s.explainAlreadyStaged(ctx, c, err)

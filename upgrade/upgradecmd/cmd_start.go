@@ -181,13 +181,7 @@ func (s *session) startStaged(ctx context.Context, c client, before api.Status) 
 	// The watch calls w.act once it is connected, so that it misses no event of the start. After a connection failure,
 	// it calls w.act again with a new status.
 	w.act = func(ctx context.Context, now api.Status) error {
-		var err error
-		if now.Status == string(tracking.Staged) {
-			err = s.requestStart(ctx, c, &now)
-		} else { // another caller was first, or the response to an earlier attempt was lost
-			err = s.checkRunning(&now)
-		}
-		if err != nil {
+		if err := s.startOrJoin(ctx, c, &now); err != nil {
 			return err
 		}
 
@@ -196,6 +190,15 @@ func (s *session) startStaged(ctx context.Context, c client, before api.Status) 
 		return nil
 	}
 	return w.toEnd(ctx)
+}
+
+// startOrJoin starts the run in now if it is still staged. Otherwise another caller was first, or the response to an
+// earlier attempt was lost, and it only checks that the command's flags match the run.
+func (s *session) startOrJoin(ctx context.Context, c client, now *api.Status) error {
+	if now.Status == string(tracking.Staged) {
+		return s.requestStart(ctx, c, now)
+	}
+	return s.checkRunning(now)
 }
 
 // requestStart asks the server to start the upgrade to the staged release. If the server refuses and the release

@@ -142,16 +142,20 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	summary := situation.Of(&status, status.ObservedAt)
 	s.printText(func(v term.View) []string { return screen.StatusText(v, &status, summary) })
 
-	// The exit code reports the last run's result, or with --exit-code the present state.
-	code := CodeOK
-	switch {
-	case flagBool(s.cmd, "exit-code"):
-		code = codeOfState(summary.State)
-	case situation.Ended(&status):
-		code = codeOfState(situation.Outcome(&status))
-	}
-	if code != CodeOK {
+	if code := s.codeOfEndedWatch(&status, summary); code != CodeOK {
 		return &ExitError{Code: code, Err: errors.New("the upgrade ended " + ExitName(code))}
 	}
 	return nil
+}
+
+// codeOfEndedWatch returns the exit code of status --watch when nothing is in progress. It reports the last run's
+// result, or with --exit-code the present state.
+func (s *session) codeOfEndedWatch(status *api.Status, summary situation.Situation) int {
+	switch {
+	case flagBool(s.cmd, "exit-code"):
+		return codeOfState(summary.State)
+	case situation.Ended(status):
+		return codeOfState(situation.Outcome(status))
+	}
+	return CodeOK
 }

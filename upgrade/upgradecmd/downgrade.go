@@ -39,8 +39,7 @@ func (s *session) confirmStaged(ctx context.Context, c client) error {
 	if run == nil || now.Status != string(tracking.Staged) || situation.IsRollback(run) {
 		return nil
 	}
-	// The operator has already accepted a downgrade, with this command or when staging.
-	if slices.Contains(s.runOptions.Skip, api.CheckOlder) || slices.Contains(run.Overrides, api.CheckOlder) {
+	if s.downgradeIsAccepted(run) {
 		return nil
 	}
 
@@ -59,6 +58,11 @@ func (s *session) confirmStaged(ctx context.Context, c client) error {
 		return nil
 	}
 	return s.confirmDowngrade(ctx, warning)
+}
+
+// downgradeIsAccepted reports whether the operator has allowed run to be a downgrade, now or when staging it.
+func (s *session) downgradeIsAccepted(run *api.StatusRun) bool {
+	return slices.Contains(s.runOptions.Skip, api.CheckOlder) || slices.Contains(run.Overrides, api.CheckOlder)
 }
 
 // confirmDowngrade asks the operator to confirm installing an older release. older is a sentence that compares the

@@ -30,10 +30,7 @@ func (s *session) patience(limit time.Duration) time.Duration {
 // repeatWhile repeats request while the server refuses it with reason, is busy, or is briefly unreachable. It prints
 // each new cause of the wait, and returns the result of the last request.
 func (s *session) repeatWhile(ctx context.Context, reason string, request func(context.Context) error) error {
-	// Every member may be running this loop, so the pause grows with s.size, the number of members.
-	pause := time.Duration(s.size.Load()) * 20 * time.Millisecond
-	pause = min(max(pause, 250*time.Millisecond), 10*time.Second)
-
+	pause := s.pauseBetweenRequests()
 	shown := ""
 	answeredAt := time.Now()
 	for {
@@ -64,6 +61,13 @@ func (s *session) repeatWhile(ctx context.Context, reason string, request func(c
 			return err
 		}
 	}
+}
+
+// pauseBetweenRequests returns how long to wait before repeating a refused request. Every member may be repeating one,
+// so the pause grows with the number of members.
+func (s *session) pauseBetweenRequests() time.Duration {
+	pause := time.Duration(s.size.Load()) * 20 * time.Millisecond
+	return min(max(pause, 250*time.Millisecond), 10*time.Second)
 }
 
 // describeWait returns the line for a refusal that makes a command wait. A rollback is urgent, so it gets the

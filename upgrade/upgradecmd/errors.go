@@ -157,27 +157,7 @@ func stoppedText(ctx context.Context) string {
 // refusalLines formats a server's refusal with its failed checks and remedy. state, if not empty, is a sentence about
 // the resulting state.
 func refusalLines(v term.View, code int, refusal *api.Refusal, state string) []string {
-	word := "refused"
-	switch code {
-	case CodeDenied:
-		word = "denied"
-	case CodeUnknown:
-		word = "no answer"
-	}
-
-	// The headline has the form "refused: MESSAGE (REASON). STATE".
-	headline := strings.TrimSuffix(screen.ServerText(v, messageOf(refusal)), ".")
-	if refusal.Reason != "" {
-		headline += " (" + term.Clean(refusal.Reason) + ")"
-	}
-	headline += "."
-	if state != "" {
-		headline += " " + state
-	}
-	if !strings.HasPrefix(headline, word) {
-		headline = word + ": " + headline
-	}
-	lines := term.Wrap(v.Sign(false, ""), "  ", headline, v.Width)
+	lines := term.Wrap(v.Sign(false, ""), "  ", refusalHeadline(v, code, refusal, state), v.Width)
 
 	if refusal.Member != "" {
 		lines = append(lines, screen.Row(v, "member", term.Clean(refusal.Member))...)
@@ -198,6 +178,32 @@ func refusalLines(v term.View, code int, refusal *api.Refusal, state string) []s
 		lines = append(lines, screen.Row(v, "do", screen.CommandsIn(v, remedy))...)
 	}
 	return lines
+}
+
+// refusalHeadline returns "refused: MESSAGE (REASON). STATE", with another first word for some exit codes. It omits
+// that word if the message already starts with it.
+func refusalHeadline(v term.View, code int, refusal *api.Refusal, state string) string {
+	word := "refused"
+	switch code {
+	case CodeDenied:
+		word = "denied"
+	case CodeUnknown:
+		word = "no answer"
+	}
+
+	headline := strings.TrimSuffix(screen.ServerText(v, messageOf(refusal)), ".")
+	if refusal.Reason != "" {
+		headline += " (" + term.Clean(refusal.Reason) + ")"
+	}
+	headline += "."
+	if state != "" {
+		headline += " " + state
+	}
+
+	if strings.HasPrefix(headline, word) {
+		return headline
+	}
+	return word + ": " + headline
 }
 
 // messageOf returns the message of a refusal. For a connection failure, it appends the underlying error.

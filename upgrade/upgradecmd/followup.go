@@ -128,9 +128,13 @@ func (s *session) joinExistingRun(ctx context.Context, c client, before api.Stat
 	if !watches || !situation.IsRollback(before.Run) {
 		return nil
 	}
+	return w.verdictOnFinishedRollback(ctx, before)
+}
 
-	// A finished rollback may still await its verdict.
-	now, err := w.awaitVerdict(ctx, before)
+// verdictOnFinishedRollback waits for any pending verdict on the finished rollback in status, and returns an error if
+// there is an alarm.
+func (w *watch) verdictOnFinishedRollback(ctx context.Context, status api.Status) error {
+	now, err := w.awaitVerdict(ctx, status)
 	if err != nil {
 		return err
 	}

@@ -100,8 +100,7 @@ func (c *livenessCheck) find(status *api.Status) localServer {
 // awaitDown polls server, and returns true once it is down for good: for limits.ServerDownAfter, it has had no process,
 // and no supervisor or script (restarter) that may start one. It returns false if the command ends first.
 func (c *livenessCheck) awaitDown(server localServer) bool {
-	// These durations add up polls rather than elapsed time, because a suspended command has observed nothing.
-	var withoutProcess, withoutRestarter time.Duration
+	var absence serverAbsence
 	explained := false // the operator has been told which restarter the command waits for
 	for wait.For(c.ctx, livenessPoll) == nil {
 		// A response since the last poll proves that there is a process, even if it cannot be found.
@@ -111,33 +110,42 @@ func (c *livenessCheck) awaitDown(server localServer) bool {
 			explained = false
 		}
 		if responded || server.HasProcess() {
-			withoutProcess = 0
-			withoutRestarter = 0
+			absence = serverAbsence{}
 			continue
 		}
 
-		// The server has no process.
 		c.exited.Store(true)
-		withoutProcess += livenessPoll
-
-		// Count only the time without a restarter, because the polls may miss a short-lived process that one starts.
 		restarter := server.Restarter(c.ctx)
-		if restarter == "" {
-			withoutRestarter += livenessPoll
-		} else {
-			withoutRestarter = 0
-		}
-		if withoutRestarter > limits.ServerDownAfter {
+		absence.addPoll(restarter)
+		if absence.withoutRestarter > limits.ServerDownAfter {
 			return true
 		}
 
 		// If only the restarter keeps the command waiting, say so once.
-		if restarter != "" && withoutProcess > limits.ServerDownAfter && !explained {
+		if restarter != "" && absence.withoutProcess > limits.ServerDownAfter && !explained {
 			c.explainWait(restarter, server.Output(c.ctx))
 			explained = true
 		}
 	}
 	return false
+}
+
+// A serverAbsence measures how long a server has had no process. It adds up polls rather than elapsed time, because a
+// suspended command has observed nothing.
+type serverAbsence struct {
+	withoutProcess   time.Duration
+	withoutRestarter time.Duration // the most recent part of withoutProcess, in which nothing could start a process
+}
+
+// addPoll records a poll that has found no process. restarter is the supervisor or script that may start one, or "".
+// A restarter resets withoutRestarter, because the polls may miss a short-lived process that it starts.
+func (a *serverAbsence) addPoll(restarter string) {
+	a.withoutProcess += livenessPoll
+	if restarter == "" {
+		a.withoutRestarter += livenessPoll
+	} else {
+		a.withoutRestarter = 0
+	}
 }
 
 // explainWait prints why the command still waits for a server without a process, and that server's last output.

@@ -22,20 +22,7 @@ var variableName = lazy.Regexp(`^[A-Z_][A-Z0-9_]*$`)
 // checkMisplacedSecrets returns a usage error if a secret was given as an argument, a flag or a setting. It runs before
 // anything reads these, so that no other message, file or request can repeat the secret.
 func (t *tree) checkMisplacedSecrets(cmd *cobra.Command, args []string) error {
-	// The shell splits an unquoted variable that holds a key into words. The first may become the value of a flag, and
-	// the others arguments. So also check the arguments joined, both alone and after each flag's value.
-	joinedArgs := strings.Join(args, " ")
-	if secret.IsKey(joinedArgs) || slices.ContainsFunc(args, secret.IsKey) {
-		return misplacedKey("an argument")
-	}
-
-	var err error
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		for _, value := range givenValues(f) {
-			err = cmp.Or(err, t.checkFlagValue(f.Name, value, joinedArgs))
-		}
-	})
-	if err != nil {
+	if err := t.checkCommandLineSecrets(cmd, args); err != nil {
 		return err
 	}
 
@@ -45,6 +32,24 @@ func (t *tree) checkMisplacedSecrets(cmd *cobra.Command, args []string) error {
 		}
 	}
 	return nil
+}
+
+// checkCommandLineSecrets returns a usage error if an argument or a flag holds a secret. The shell splits an unquoted
+// key into words, of which the first may become a flag's value. So the arguments are also checked joined, both alone
+// and after each flag's value.
+func (t *tree) checkCommandLineSecrets(cmd *cobra.Command, args []string) error {
+	joinedArgs := strings.Join(args, " ")
+	if secret.IsKey(joinedArgs) || slices.ContainsFunc(args, secret.IsKey) {
+		return misplacedKey("an argument")
+	}
+
+	var firstErr error
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		for _, value := range givenValues(f) {
+			firstErr = cmp.Or(firstErr, t.checkFlagValue(f.Name, value, joinedArgs))
+		}
+	})
+	return firstErr
 }
 
 // checkFlagValue returns a usage error if value is or may be a secret. rest is the command's arguments.

@@ -40,9 +40,7 @@ func (s *session) openArchive(ctx context.Context, name string,
 			return nil, err
 		}
 		defer os.Remove(path) // the open file stays readable
-
-		// The user and the query of a URL may hold credentials.
-		shown, _, _ = strings.Cut(secret.HideUsers(name), "?")
+		shown = withoutURLCredentials(name)
 	}
 
 	file, err := os.Open(path)
@@ -55,25 +53,41 @@ func (s *session) openArchive(ctx context.Context, name string,
 		}
 	}()
 
-	info, err := file.Stat()
+	size, err := admittedArchiveSize(file, name, admit)
 	if err != nil {
-		return nil, fmt.Errorf("open the archive: %w", err)
-	}
-	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("open the archive %s: it is not a regular file: %w", name, fs.ErrInvalid)
-	}
-	if admit != nil {
-		if err := admit(info.Size()); err != nil {
-			return nil, err
-		}
+		return nil, err
 	}
 
 	s.reporter.Doing("reading " + term.Clean(filepath.Base(shown)))
-	scanned, err := scanArchive(ctx, file, info.Size())
+	scanned, err := scanArchive(ctx, file, size)
 	if err != nil {
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
 	return scanned, nil
+}
+
+// withoutURLCredentials hides the user of url and removes its query, because both may hold credentials.
+func withoutURLCredentials(url string) string {
+	shown, _, _ := strings.Cut(secret.HideUsers(url), "?")
+	return shown
+}
+
+// admittedArchiveSize returns the size of file, the archive name. It fails unless file is a regular file whose size
+// admit accepts. A nil admit accepts any size.
+func admittedArchiveSize(file *os.File, name string, admit func(size int64) error) (int64, error) {
+	info, err := file.Stat()
+	if err != nil {
+		return 0, fmt.Errorf("open the archive: %w", err)
+	}
+	if !info.Mode().IsRegular() {
+		return 0, fmt.Errorf("open the archive %s: it is not a regular file: %w", name, fs.ErrInvalid)
+	}
+	if admit != nil {
+		if err := admit(info.Size()); err != nil {
+			return 0, err
+		}
+	}
+	return info.Size(), nil
 }
 
 // scanArchive reads the head of the archive in file, and computes its digest.

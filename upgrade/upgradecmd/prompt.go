@@ -49,7 +49,12 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 		return err
 	}
 
-	// Without a list of accepted answers, this is a yes-or-no question, and case does not matter.
+	return c.checkAnswer(answer)
+}
+
+// checkAnswer returns a refusal unless answer is one that c accepts. If c lists no accepted answers, it is a yes-or-no
+// question, and case does not matter.
+func (c confirmation) checkAnswer(answer string) error {
 	if len(c.accepted) == 0 {
 		c.accepted = []string{"y", "yes"}
 		c.mismatch = "is not y"

@@ -38,14 +38,21 @@ func (s *session) beginRollback(ctx context.Context, args []string, usage string
 		return c, before, err // a certificate error shows that the server did respond after all
 	}
 
-	next := "a rollback needs a server that responds; if it crashes or hangs, roll back on its machine:  " +
-		s.tree.putBackLine("")
-	if line := s.localPutBack(ctx); line != "" {
-		next = "a rollback needs a server that responds, and reached none on this machine; " +
-			"if it crashes or hangs, roll back without it:  " + line
-	}
+	next := s.putBackAdvice(ctx)
 	s.onInterrupt("No server has answered.", next)
 	return c, before, &advised{Refusal: refusal, next: next}
+}
+
+// putBackAdvice explains how to roll back when no server responds. It gives the exact command line if it finds a server
+// on this machine.
+func (s *session) putBackAdvice(ctx context.Context) string {
+	advice := "a rollback needs a server that responds; if it crashes or hangs, roll back on its machine:  " +
+		s.tree.putBackLine("")
+	if line := s.localPutBack(ctx); line != "" {
+		advice = "a rollback needs a server that responds, and reached none on this machine; " +
+			"if it crashes or hangs, roll back without it:  " + line
+	}
+	return advice
 }
 
 // localPutBack returns the command line to suggest for a local rollback of an unresponsive server on this machine, or
@@ -64,19 +71,23 @@ func (s *session) localPutBack(ctx context.Context) string {
 		if err != nil || candidate == "" { // the candidate is "" if PATH has no such binary
 			continue
 		}
-
-		// Planning a rollback, which changes nothing, shows whether there is a previous binary.
-		const restoreData = false
-		plan, err := putback.Look(ctx, path, "", restoreData)
-		if err == nil {
-			plan.Close()
-			return s.putBackOf(path)
-		}
-		if errors.Is(err, fs.ErrPermission) { // the command may work as the server's user, or with sudo
+		if mayHavePreviousBinary(ctx, path) {
 			return s.putBackOf(path)
 		}
 	}
 	return ""
+}
+
+// mayHavePreviousBinary reports whether a local rollback of the binary at path can be planned, which changes nothing.
+// A lack of permission also counts, because put-back may then work as the server's user, or with sudo.
+func mayHavePreviousBinary(ctx context.Context, path string) bool {
+	const restoreData = false
+	plan, err := putback.Look(ctx, path, "", restoreData)
+	if err != nil {
+		return errors.Is(err, fs.ErrPermission)
+	}
+	plan.Close()
+	return true
 }
 
 // putBackOf returns the command line for a local rollback of the binary at path.

@@ -218,15 +218,8 @@ func askEndpoint(ctx context.Context, config httpapi.ClientConfig) endpointReply
 		return endpointReply{err: err}
 	}
 
-	// Trace the request to learn where it goes, even if it never connects.
 	var local atomic.Bool
-	trace := &httptrace.ClientTrace{
-		ConnectStart: func(network, address string) { local.Store(onThisMachine(network, address)) },
-		GotConn: func(got httptrace.GotConnInfo) {
-			remote := got.Conn.RemoteAddr()
-			local.Store(onThisMachine(remote.Network(), remote.String()))
-		},
-	}
+	trace := traceLocality(&local)
 
 	began := time.Now()
 	status, err := c.Status(httptrace.WithClientTrace(ctx, trace))
@@ -235,6 +228,18 @@ func askEndpoint(ctx context.Context, config httpapi.ClientConfig) endpointReply
 		silent: err != nil && time.Since(began) > answerTime/5, // a quick failure is not a hang
 		status: status,
 		err:    err,
+	}
+}
+
+// traceLocality returns a trace that stores in local whether a request goes to this machine. It does so at the start of
+// a connection too, because a request may never connect.
+func traceLocality(local *atomic.Bool) *httptrace.ClientTrace {
+	return &httptrace.ClientTrace{
+		ConnectStart: func(network, address string) { local.Store(onThisMachine(network, address)) },
+		GotConn: func(got httptrace.GotConnInfo) {
+			remote := got.Conn.RemoteAddr()
+			local.Store(onThisMachine(remote.Network(), remote.String()))
+		},
 	}
 }
 

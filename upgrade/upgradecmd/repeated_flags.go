@@ -69,19 +69,27 @@ func (s *session) checkRepeated() (err error) {
 			return
 		}
 
-		// Fail for --waves and --window, whose repetition reads like a list. Otherwise only warn, because wrapper
-		// scripts rely on the last value taking precedence.
-		problem := "--" + f.Name + " is given more than once"
-		switch {
-		case f.Name == "waves":
-			err = usagef("%s: write the sizes with commas, as in --waves 1,5%%,25%%", problem)
-		case f.Name == "window" && dropped[0] != "":
-			err = usagef("%s, and the restriction %s would be lost; give one value", problem, term.Quote(dropped[0]))
-		case strings.HasSuffix(f.Name, "-env"): // show no value, which may be the secret itself by mistake
-			s.warn(problem + "; using the last value")
-		default:
-			s.warn(problem + "; using the last value, " + term.Quote(last) + ", and ignoring " + term.Quote(dropped[0]))
+		if refused := s.reportRepeatedFlag(f.Name, last, dropped[0]); refused != nil {
+			err = refused
 		}
 	})
 	return err
+}
+
+// reportRepeatedFlag handles the flag name, whose value last has overridden the value dropped. It returns an error for
+// --waves and --window, whose repetition reads like a list. Other flags only get a warning, because wrapper scripts
+// rely on the last value taking precedence.
+func (s *session) reportRepeatedFlag(name, last, dropped string) error {
+	problem := "--" + name + " is given more than once"
+	switch {
+	case name == "waves":
+		return usagef("%s: write the sizes with commas, as in --waves 1,5%%,25%%", problem)
+	case name == "window" && dropped != "":
+		return usagef("%s, and the restriction %s would be lost; give one value", problem, term.Quote(dropped))
+	case strings.HasSuffix(name, "-env"): // show no value, which may be the secret itself by mistake
+		s.warn(problem + "; using the last value")
+	default:
+		s.warn(problem + "; using the last value, " + term.Quote(last) + ", and ignoring " + term.Quote(dropped))
+	}
+	return nil
 }

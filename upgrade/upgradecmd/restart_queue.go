@@ -141,19 +141,18 @@ func fulfills(restart *tracking.Restart, opts *api.RestartOptions, isNew bool) b
 	if !sameOptions || !slices.Equal(restart.Named, opts.Members) {
 		return false
 	}
-	if isNew {
-		return true
-	}
+	return isNew || hasTouchedNoMember(restart)
+}
 
-	// An older restart will do only if it has not touched any member yet.
+// hasTouchedNoMember reports whether no member has acted on restart yet. A member whose turn is Granted has not, except
+// in a restart into the installed file, where it may already have read that file.
+func hasTouchedNoMember(restart *tracking.Restart) bool {
 	if restart.Done != 0 {
 		return false
 	}
 	if restart.Turn == nil {
 		return true
 	}
-	// The first member has its turn. In the state Granted it has not acted yet, but in a restart into the installed
-	// file it may already have read that file.
 	return restart.Turn.State == tracking.Granted && !restart.Installed
 }
 
@@ -186,10 +185,7 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 // awaitRestart waits until no rolling restart is in progress, and returns the status at that point. It is called before
 // every upgrade.
 func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (api.Status, error) {
-	// The check and plan commands only report what would happen now, so they do not wait for a drain, which may last
-	// for hours.
-	onlyReports := s.cmd.Name() == "check" || s.cmd.Name() == "plan"
-	if onlyReports && situation.DrainedMember(now.RollingRestart) != "" {
+	if s.ignoresDrain(&now) {
 		return now, nil
 	}
 	if !now.RollingRestart.InProgress() {
@@ -214,6 +210,13 @@ func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (a
 			return now, nil
 		}
 	}
+}
+
+// ignoresDrain reports whether now shows a drain that this command does not wait for. A drain may last for hours, and
+// the check and plan commands only report what would happen at present.
+func (s *session) ignoresDrain(now *api.Status) bool {
+	onlyReports := s.cmd.Name() == "check" || s.cmd.Name() == "plan"
+	return onlyReports && situation.DrainedMember(now.RollingRestart) != ""
 }
 
 // replacedRestart finds out how the restart in *now has ended, after the watch got refusal because the record

@@ -85,11 +85,8 @@ func (s *session) lacksCopy(before *api.Status) error {
 			continue
 		}
 
-		// Only a member whose previous version is the target rolls back, and so needs a copy.
-		previous := deref(member.Previous)
-		to := cmp.Or(situation.Target(before), previous) // the oldest servers report no target
-		rollsBack := to != "" && previous == to
-		if rollsBack && member.Data.CopyFor(to) == nil {
+		to := versionNeedingCopy(before, &member)
+		if to != "" && member.Data.CopyFor(to) == nil {
 			return &api.Refusal{
 				Kind:    api.NotReady,
 				Reason:  reasons.NoCopy,
@@ -100,4 +97,15 @@ func (s *session) lacksCopy(before *api.Status) error {
 		}
 	}
 	return nil
+}
+
+// versionNeedingCopy returns the version for which member needs a copy of its data in a rollback, or "" if it would not
+// roll back. Only a member whose previous version is the target does.
+func versionNeedingCopy(before *api.Status, member *api.StatusMember) string {
+	previous := deref(member.Previous)
+	target := cmp.Or(situation.Target(before), previous) // the oldest servers report no target
+	if previous != target {
+		return ""
+	}
+	return target
 }

@@ -45,19 +45,7 @@ func previewRollback(s *api.Status) rollbackPreview {
 		}
 		id := term.Clean(member.ID)
 		running := screen.VersionOf(&member)
-
-		// Find out whether the member already runs the target, or else where it would go.
-		var onTarget bool
-		var destination string // "" if the member is not known to have a binary to roll back to
-		switch {
-		case s.Rollback == nil:
-			// Older library versions do not report who would roll back.
-			destination, onTarget = inferRollback(s, &member, preview.to)
-		case rollsBack[member.ID]:
-			destination = preview.to
-		default: // the server reports that this member would not roll back
-			onTarget = running == preview.to
-		}
+		destination, onTarget := rollbackDestination(s, &member, preview.to, rollsBack)
 
 		// Put the member in its group. One whose version is unknown never counts as running the target.
 		switch {
@@ -70,6 +58,19 @@ func previewRollback(s *api.Status) rollbackPreview {
 		}
 	}
 	return preview
+}
+
+// rollbackDestination returns the version that member would roll back to, or "" if it is not known to have a binary for
+// that. onTarget is whether it already runs target. rollsBack holds the IDs that the server says would roll back.
+func rollbackDestination(s *api.Status, member *api.StatusMember, target string,
+	rollsBack map[string]bool) (destination string, onTarget bool) {
+	if s.Rollback == nil { // older library versions do not report who would roll back
+		return inferRollback(s, member, target)
+	}
+	if rollsBack[member.ID] {
+		return target, false
+	}
+	return "", screen.VersionOf(member) == target
 }
 
 // inferRollback works out what a rollback would do to member, for a status s from an older library version that does
@@ -146,9 +147,7 @@ func (p rollbackPreview) text(s *api.Status) []string {
 		sentences = append(sentences, "This rolls "+who+" from "+group.from+" back to "+group.to+".")
 	}
 
-	// Warn if the last run was itself a rollback, and this one leaves the version that it restored.
-	followsRollback := situation.Idle(*s) && situation.IsRollback(s.Run)
-	if followsRollback && len(p.moves) > 0 && p.moves[0].from == term.Clean(s.Run.To) {
+	if p.undoesLastRollback(s) {
 		sentences = append(sentences, "That undoes the last rollback.")
 	}
 
@@ -159,6 +158,12 @@ func (p rollbackPreview) text(s *api.Status) []string {
 
 	sentences = append(sentences, p.leftBehind(s)...)
 	return []string{strings.Join(sentences, " ")}
+}
+
+// undoesLastRollback reports whether the last run in s was a rollback, and p leaves the version that it restored.
+func (p rollbackPreview) undoesLastRollback(s *api.Status) bool {
+	followsRollback := situation.Idle(*s) && situation.IsRollback(s.Run)
+	return followsRollback && len(p.moves) > 0 && p.moves[0].from == term.Clean(s.Run.To)
 }
 
 // leftBehind returns sentences about the members of s that cannot roll back, or may be unable to.

@@ -88,16 +88,7 @@ func (s *session) readRunFlags(args []string) error {
 		return usagef("--waves takes its sizes with commas and without spaces, as in --waves 1,5%%,25%%")
 	}
 
-	var flagErr error
-	for _, option := range s.runFlags(s.cmd, &s.runOptions) {
-		if !s.cmd.Flags().Changed(option.Flag) {
-			continue
-		}
-		flagErr = readRunFlag(s.cmd, option)
-		if flagErr != nil {
-			break
-		}
-	}
+	flagErr := s.readGivenRunFlags()
 
 	// An error in the values that were read so far takes precedence over flagErr.
 	if refusal := asRefusal(rollout.Validate(s.runOptions.Rollout)); refusal != nil {
@@ -107,6 +98,19 @@ func (s *session) readRunFlags(args []string) error {
 		return usagef("--reason: %s", fault)
 	}
 	return flagErr
+}
+
+// readGivenRunFlags stores the upgrade flags that the operator has set in s.runOptions. It stops at the first error.
+func (s *session) readGivenRunFlags() error {
+	for _, option := range s.runFlags(s.cmd, &s.runOptions) {
+		if !s.cmd.Flags().Changed(option.Flag) {
+			continue
+		}
+		if err := readRunFlag(s.cmd, option); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readRunFlag stores the value that cmd was given for option in the field that option points to.
@@ -190,12 +194,7 @@ func inheritsRunFlag(cmd *cobra.Command, suggested string, option rollout.Option
 func withFlag(words []string, f *pflag.Flag) []string {
 	name := "--" + f.Name
 	if list, repeatable := f.Value.(pflag.SliceValue); repeatable {
-		for _, value := range list.GetSlice() {
-			if !hasFlagValue(words, name, value) {
-				words = append(words, name, value)
-			}
-		}
-		return words
+		return withMissingFlagValues(words, name, list.GetSlice())
 	}
 
 	value := f.Value.String()
@@ -208,6 +207,16 @@ func withFlag(words []string, f *pflag.Flag) []string {
 	}
 	if value == "true" {
 		return append(words, name)
+	}
+	return words
+}
+
+// withMissingFlagValues appends the repeatable flag name to words, once for each of values that words lacks.
+func withMissingFlagValues(words []string, name string, values []string) []string {
+	for _, value := range values {
+		if !hasFlagValue(words, name, value) {
+			words = append(words, name, value)
+		}
 	}
 	return words
 }

@@ -16,11 +16,11 @@ func (s *session) checkRunning(now *api.Status) error {
 		return nil
 	}
 
-	// Resolve fills omitted flags from its second argument, and returns a canonical form. The run's own settings go
-	// through it too, so that the two sides are comparable.
 	asked := s.runOptions.Rollout
 	current := situation.Rollout(now)
-	if rollout.Resolve(asked, current) == rollout.Resolve(current, current) {
+	withFlags := rollout.Resolve(asked, current)      // the run's settings, overridden by the flags
+	withoutFlags := rollout.Resolve(current, current) // the run's settings, in the same canonical form
+	if withFlags == withoutFlags {
 		return nil
 	}
 

@@ -154,13 +154,8 @@ func (t *tree) releaseVerb(b release.Body) func(*cobra.Command, []string) error 
 
 // finish prints the command's error and JSON result as needed, and returns nil or an *ExitError for cobra.
 func (s *session) finish(ctx context.Context, err error) error {
-	// A command that could not write its output has failed.
 	if err == nil {
-		s.mu.Lock()
-		if s.failed != nil {
-			err = fmt.Errorf("write the result: %w", s.failed)
-		}
-		s.mu.Unlock()
+		err = s.outputFailure()
 	}
 	if err == nil {
 		s.result(ctx, CodeOK, nil)
@@ -180,6 +175,16 @@ func (s *session) finish(ctx context.Context, err error) error {
 
 	s.result(ctx, code, exit.Err)
 	return exit
+}
+
+// outputFailure returns an error if the command could not write its output, which makes the command fail.
+func (s *session) outputFailure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failed == nil {
+		return nil
+	}
+	return fmt.Errorf("write the result: %w", s.failed)
 }
 
 // print writes permanent lines to stdout, unless the output is JSON.

@@ -64,7 +64,12 @@ func (s *session) warnOfFlags() {
 		s.warnUnused("--undo reverts that too", "commit")
 	}
 
-	// An empty value typically comes from an unset variable.
+	s.warnOfEmptyFlags()
+}
+
+// warnOfEmptyFlags warns about each text flag that was set to "", which is its default anyway. Such a value typically
+// comes from an unset variable.
+func (s *session) warnOfEmptyFlags() {
 	s.cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" {
 			s.warnUnused("it is empty", f.Name)
@@ -89,29 +94,33 @@ func (s *session) warnBegun(now *api.Status) {
 		return
 	}
 
-	// forgetsLate means that --forget excludes a member from the run in progress, which still takes effect.
-	needsNoWarning := func(option rollout.Option) bool {
-		switch option.Flag {
-		case "plan":
-			return s.runOptions.Plan == run.Plan
-		case "reason":
-			return s.runOptions.Note.Reason == run.Note.Reason
-		case "skip-check":
-			return containsAll(run.Overrides, s.runOptions.Skip)
-		case "allow-outage":
-			return run.AllowOutage || s.forgetsLate(now)
-		case "forget":
-			return containsAll(run.Forgotten, s.runOptions.Forget) || s.forgetsLate(now)
-		}
-
-		// Waves and limits match those of a run in progress, because the command has been refused earlier otherwise.
-		// Flags that select what a rollback restores, such as --to, never get a warning.
-		knownToMatch := option.InRollout() && now.Status == string(tracking.Working)
-		return knownToMatch || selectsTarget(option)
-	}
-
 	why := "run " + term.ShortRun(run.ID) + " has already started, and keeps its original options"
-	s.warnUnusedRunFlags(why, needsNoWarning)
+	s.warnUnusedRunFlags(why, func(option rollout.Option) bool { return s.runHonorsFlag(now, option) })
+}
+
+// runHonorsFlag reports whether the operator gets what the flag of option asks for, although the run in now has already
+// started. Either the run has the same value, or the flag still takes effect.
+func (s *session) runHonorsFlag(now *api.Status, option rollout.Option) bool {
+	run := now.Run
+	switch option.Flag {
+	case "plan":
+		return s.runOptions.Plan == run.Plan
+	case "reason":
+		return s.runOptions.Note.Reason == run.Note.Reason
+	case "skip-check":
+		return containsAll(run.Overrides, s.runOptions.Skip)
+	case "allow-outage":
+		return run.AllowOutage || s.forgetsLate(now) // excluding a member from a run in progress still takes effect
+	case "forget":
+		return containsAll(run.Forgotten, s.runOptions.Forget) || s.forgetsLate(now)
+	}
+	return isVerifiedRolloutFlag(now, option) || selectsTarget(option)
+}
+
+// isVerifiedRolloutFlag reports whether option sets waves or limits, and the run in now is in progress. Such a flag is
+// known to match the run, because checkRunning has refused the command otherwise.
+func isVerifiedRolloutFlag(now *api.Status, option rollout.Option) bool {
+	return option.InRollout() && now.Status == string(tracking.Working)
 }
 
 // containsAll reports whether list contains each of items.

@@ -164,10 +164,10 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 		if event.Line.Type == "run.cancelling" {
 			w.cancel = &event.Line
 		}
-		if !brief {
+		if brief {
+			w.showDigestOfLine(event.Line)
+		} else {
 			reporter.Line(event.Line)
-		} else if line, ok := w.digest.Line(w.s.outView(0), event.Line); ok {
-			reporter.Line(line)
 		}
 
 	case httpapi.EventGap: // the log lines from event.From to event.To are lost
@@ -183,9 +183,7 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 		}
 		reporter.Status(*status, heard)
 		if brief {
-			if line, ok := w.digest.Status(status); ok {
-				reporter.Line(line)
-			}
+			w.showDigestOfStatus(status)
 		}
 
 	case httpapi.EventLost:
@@ -193,17 +191,37 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 		reporter.Lost(*w.outage)
 
 	case httpapi.EventRetry:
-		if w.outage != nil {
-			w.outage.Tries = event.Attempt
-			w.outage.Next = event.Next
-			w.outage.Err = event.Err
-			reporter.Lost(*w.outage)
-		}
+		w.showRetry(event)
 
 	case httpapi.EventBack:
 		reporter.Found(w.endOutage(event, status, brief))
 		reporter.Status(*status, heard)
 	}
+}
+
+// showDigestOfLine prints a line of a large cluster's event log, unless the digest suppresses it.
+func (w *watch) showDigestOfLine(l tracking.Line) {
+	if line, ok := w.digest.Line(w.s.outView(0), l); ok {
+		w.s.reporter.Line(line)
+	}
+}
+
+// showDigestOfStatus prints the digest's summary of a large cluster's progress, if one is due.
+func (w *watch) showDigestOfStatus(status *api.Status) {
+	if line, ok := w.digest.Status(status); ok {
+		w.s.reporter.Line(line)
+	}
+}
+
+// showRetry adds a failed attempt to reconnect to the current outage, if there is one, and shows that outage again.
+func (w *watch) showRetry(event httpapi.Event) {
+	if w.outage == nil {
+		return
+	}
+	w.outage.Tries = event.Attempt
+	w.outage.Next = event.Next
+	w.outage.Err = event.Err
+	w.s.reporter.Lost(*w.outage)
 }
 
 // newOutage describes the outage that has just begun with err.

@@ -16,11 +16,7 @@ import (
 
 // toEnd watches the run until it ends, and prints the result. It returns an error unless the run succeeded.
 func (w *watch) toEnd(ctx context.Context) error {
-	continues := "The " + situation.Kind(w.last.Run) + " continues."
-	if situation.PendingRollback(&w.last) != nil {
-		continues = "The rollback continues."
-	}
-	w.s.onInterrupt(continues, "Watch it:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
+	w.s.onInterrupt(runContinuesText(&w.last), "Watch it:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
 
 	status, over, err := w.follow(ctx)
 	if err != nil {
@@ -32,11 +28,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 		w.failure = failure
 		return w.toRollback(ctx, rollback, status)
 	}
-	if rollback := situation.PendingRollback(&status); rollback != nil {
-		return w.toRollback(ctx, rollback, status)
-	}
-	// The rollback may have replaced the run already. Then only w.last, the last status of that run, announces it.
-	if rollback := situation.PendingRollback(&w.last); rollback != nil {
+	if rollback := w.announcedRollback(&status); rollback != nil {
 		return w.toRollback(ctx, rollback, status)
 	}
 
@@ -52,6 +44,24 @@ func (w *watch) toEnd(ctx context.Context) error {
 	status = w.awaitRolledBackMember(ctx, status)
 	status = w.awaitRemoval(ctx, status)
 	return w.reportEnd(status)
+}
+
+// runContinuesText tells an operator who interrupts the watch that the run in status, or its rollback, continues.
+func runContinuesText(status *api.Status) string {
+	text := "The " + situation.Kind(status.Run) + " continues."
+	if situation.PendingRollback(status) != nil {
+		text = "The rollback continues."
+	}
+	return text
+}
+
+// announcedRollback returns the rollback that follows the watched run, or nil. If that rollback has already replaced
+// the run in final, only w.last, the last status of the watched run, still announces it.
+func (w *watch) announcedRollback(final *api.Status) *api.StatusBack {
+	if rollback := situation.PendingRollback(final); rollback != nil {
+		return rollback
+	}
+	return situation.PendingRollback(&w.last)
 }
 
 // reportGone prints that the watched run has been removed or replaced in status, and returns the command's error.
@@ -204,8 +214,12 @@ func (w *watch) awaitRemoval(ctx context.Context, status api.Status) api.Status 
 	if !situation.Cancelling(&status) || status.Run == nil {
 		return status
 	}
+	return withResultCancelled(w.pollUntilIdle(ctx, status))
+}
 
-	// The status becomes idle once the run is removed.
+// pollUntilIdle polls until the status is idle, which shows that its run was removed, and returns the latest status of
+// that run. It gives up after settleTime, on an error, or when another run appears.
+func (w *watch) pollUntilIdle(ctx context.Context, status api.Status) api.Status {
 	deadline := time.Now().Add(settleTime)
 	for !situation.Idle(status) && time.Now().Before(deadline) {
 		polled, err := w.c.Status(ctx)
@@ -222,8 +236,12 @@ func (w *watch) awaitRemoval(ctx context.Context, status api.Status) api.Status 
 		case <-ctx.Done():
 		}
 	}
+	return status
+}
 
-	// Report the cancellation even if a member rolled back meanwhile, so that all operators see the same result.
+// withResultCancelled returns a copy of status whose run has the result "cancelled". That result applies even if a
+// member has rolled back meanwhile, so that all operators see the same one.
+func withResultCancelled(status api.Status) api.Status {
 	result := "cancelled"
 	run := *status.Run
 	run.Result = &result

@@ -17,22 +17,15 @@ const maxVerdictWait = 2 * time.Minute
 // awaitVerdict waits for the verdict on a finished rollback whose restored version has failed every request so far on
 // some member. It returns the latest status, after maxVerdictWait at most, or at once if there is nothing to wait for.
 func (w *watch) awaitVerdict(ctx context.Context, status api.Status) (api.Status, error) {
-	if situation.AwaitsVerdict(&status) {
-		evidence := status.Analysis.Evidence
-		finding := "on " + evidence.Member + ", " + evidence.Version + " " + evidence.Text
-		w.s.warn(term.Clean(finding + "; waiting for the verdict."))
-	}
+	w.warnOfPendingVerdict(&status)
 
-	// Poll while the verdict is pending. A bad verdict comes before its alarm, so then poll for up to settleTime more.
 	began := time.Now()
 	lastPendingAt := began
 	for time.Since(began) < maxVerdictWait {
 		if situation.AwaitsVerdict(&status) {
 			lastPendingAt = time.Now()
-		} else if !alarmMayFollow(&status) {
-			break // the verdict is in, and no alarm is outstanding
-		} else if time.Since(lastPendingAt) > settleTime {
-			break // the verdict is bad, and the leader has not raised the alarm in time
+		} else if !alarmIsStillExpected(&status, lastPendingAt) {
+			break
 		}
 
 		if err := wait.For(ctx, settleTime/6); err != nil {
@@ -48,6 +41,22 @@ func (w *watch) awaitVerdict(ctx context.Context, status api.Status) (api.Status
 		status = polled
 	}
 	return status, nil
+}
+
+// warnOfPendingVerdict prints the finding that awaits a verdict, if status has one.
+func (w *watch) warnOfPendingVerdict(status *api.Status) {
+	if !situation.AwaitsVerdict(status) {
+		return
+	}
+	evidence := status.Analysis.Evidence
+	finding := "on " + evidence.Member + ", " + evidence.Version + " " + evidence.Text
+	w.s.warn(term.Clean(finding + "; waiting for the verdict."))
+}
+
+// alarmIsStillExpected reports whether to wait for an alarm after the verdict, which was last seen pending at
+// lastPendingAt. A bad verdict comes before its alarm, so the leader gets settleTime to raise one.
+func alarmIsStillExpected(status *api.Status, lastPendingAt time.Time) bool {
+	return alarmMayFollow(status) && time.Since(lastPendingAt) <= settleTime
 }
 
 // alarmMayFollow reports whether a member is degraded after a rollback, and the leader has raised no alarm yet.
@@ -121,11 +130,15 @@ func (w *watch) toRollback(ctx context.Context, rollback *api.StatusBack, status
 	if err := rollbackWatch.toEnd(ctx); err != nil {
 		return err
 	}
-	if w.wantsRollback { // this command requested the rollback
+	return w.resultAfterRollback()
+}
+
+// resultAfterRollback returns the command's result once the rollback has succeeded. That is a success only if this
+// command requested the rollback. Otherwise it was watching the upgrade, which has failed or was cancelled.
+func (w *watch) resultAfterRollback() error {
+	if w.wantsRollback {
 		return nil
 	}
-
-	// The rollback has succeeded, but this command was watching the upgrade, which failed or was cancelled.
 	if w.failure != nil {
 		return &ExitError{Code: CodeFailed, Err: w.failure}
 	}

@@ -41,12 +41,7 @@ func examineBinary(d *publish.Draft, r *feedResult, f archive.PackFile) error {
 		return err
 	}
 	if !hasLibrary {
-		if isPlainGo(f) {
-			r.Warnings = append(r.Warnings, f.Name+" was built without this library: servers reject it, "+
-				"unless it starts a binary that has the library")
-		} else {
-			r.Notes = append(r.Notes, f.Name+" was not examined for this library and the signing keys: "+opaque)
-		}
+		reportLibraryNotFound(r, f)
 		return nil
 	}
 
@@ -61,6 +56,17 @@ func examineBinary(d *publish.Draft, r *feedResult, f archive.PackFile) error {
 		d.HasKey = true
 	}
 	return nil
+}
+
+// reportLibraryNotFound adds to r that this library was not found in the binary f. That is a warning for a plain Go
+// binary, and only a note for any other, which cannot be examined.
+func reportLibraryNotFound(r *feedResult, f archive.PackFile) {
+	if isPlainGo(f) {
+		r.Warnings = append(r.Warnings, f.Name+" was built without this library: servers reject it, "+
+			"unless it starts a binary that has the library")
+	} else {
+		r.Notes = append(r.Notes, f.Name+" was not examined for this library and the signing keys: "+opaque)
+	}
 }
 
 // commonKeys returns the sorted IDs that are both in common and in found. A nil common means that found is from the

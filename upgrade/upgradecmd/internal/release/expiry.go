@@ -19,17 +19,9 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 		return t.UTC(), nil
 	}
 
-	// Parse whole days, weeks and years here, because they may exceed a year, unlike other durations.
 	now = now.UTC().Truncate(time.Second)
-	for unit, days := range map[string]int{"d": 1, "w": 7, "y": 365} {
-		number, hasUnit := strings.CutSuffix(text, unit)
-		count, err := strconv.ParseUint(number, 10, 20) // at most 20 bits, so that the number of days cannot overflow
-		if !hasUnit || err != nil || count == 0 {
-			continue
-		}
-		if at := now.AddDate(0, 0, int(count)*days); at.Year() <= 9999 {
-			return at, nil
-		}
+	if at, ok := addCalendarSpan(now, text); ok {
+		return at, nil
 	}
 
 	// Less than an hour is refused, because 6m is more likely to mean months than minutes.
@@ -38,4 +30,20 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 	}
 	return time.Time{}, cli.Usagef("--expires %s is not a date (2027-02-01), a time (RFC 3339) or a duration of at "+
 		"least an hour (12h, 90d, 2w, 1y)", term.Quote(text))
+}
+
+// addCalendarSpan returns now plus text, if that is a whole number of days, weeks or years, such as 90d, and the result
+// is before the year 10000. Unlike other durations, these may exceed a year.
+func addCalendarSpan(now time.Time, text string) (time.Time, bool) {
+	for unit, days := range map[string]int{"d": 1, "w": 7, "y": 365} {
+		number, hasUnit := strings.CutSuffix(text, unit)
+		count, err := strconv.ParseUint(number, 10, 20) // at most 20 bits, so that the number of days cannot overflow
+		if !hasUnit || err != nil || count == 0 {
+			continue
+		}
+		if at := now.AddDate(0, 0, int(count)*days); at.Year() <= 9999 {
+			return at, true
+		}
+	}
+	return time.Time{}, false
 }

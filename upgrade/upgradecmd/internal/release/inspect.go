@@ -131,18 +131,7 @@ func inspectText(s *Session, r inspectResult) []string {
 
 // inspectSummary describes an archive on one line: its release, counter, signers and expiry.
 func inspectSummary(r inspectResult) string {
-	// SignedText recognizes an unsigned archive by its empty list of signers, so its flag for that can stay false.
-	const unsigned = false
-
-	// Name the signers that the archive claims or, if the signatures were checked, those that were verified.
-	signed := screen.SignedText(r.Signatures, unsigned)
-	switch {
-	case r.Checked:
-		signed = screen.SignedText(r.Release.SignedBy, unsigned)
-	case len(r.Signatures) > 0:
-		signed += " (not checked: give --pub)"
-	}
-
+	signed := inspectedSignersText(r)
 	manifest := r.Release.Manifest
 	text := screen.ReleaseText(r.Release)
 	if manifest.Counter > 0 {
@@ -151,6 +140,21 @@ func inspectSummary(r inspectResult) string {
 	text += "  " + signed + "  layout ok"
 	if !manifest.Expires.IsZero() {
 		text += "  " + screen.ValidText(manifest)
+	}
+	return text
+}
+
+// inspectedSignersText names the signers that were verified or, if the signatures were not checked, those that the
+// archive claims.
+func inspectedSignersText(r inspectResult) string {
+	const unsigned = false // SignedText also recognizes an unsigned archive by its empty list of signers
+	if r.Checked {
+		return screen.SignedText(r.Release.SignedBy, unsigned)
+	}
+
+	text := screen.SignedText(r.Signatures, unsigned)
+	if len(r.Signatures) > 0 {
+		text += " (not checked: give --pub)"
 	}
 	return text
 }

@@ -196,7 +196,11 @@ func packText(s *Session, r *packResult, platforms []string, short bool) []strin
 		signed := "by " + strings.Join(r.Release.SignedBy, ", ") + ", " + screen.ValidText(r.Release.Manifest)
 		return append(lines, v.Step("signed", signed), "Install it:  "+v.Hint(cli.FileWord(r.File)))
 	}
+	return append(lines, unsignedPackLines(v, r)...)
+}
 
+// unsignedPackLines returns the warnings about the unsigned archive r, and how to sign it.
+func unsignedPackLines(v *term.View, r *packResult) (lines []string) {
 	for _, warning := range r.Warnings {
 		lines = append(lines, term.Wrap(v.Yellow("warning: "), "  ", term.Clean(warning)+".", v.Width)...)
 	}

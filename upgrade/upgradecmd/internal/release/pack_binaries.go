@@ -115,17 +115,7 @@ func needsLayout(why, file string) error {
 // checkBuild determines which file of b is the server binary, and stores it in b.server. If that binary can run on this
 // machine, checkBuild probes it for its version.
 func (t *probe) checkBuild(ctx context.Context, b *build) error {
-	// Among several files, choose by name. Probing them all is unsafe, because a companion binary might simply start.
-	var servers []string
-	for _, file := range b.files {
-		base := filepath.Base(file)
-		namedLikeServer := slices.ContainsFunc(t.names, func(name string) bool {
-			return base == name || isBuildOf(base, name)
-		})
-		if namedLikeServer || len(b.files) == 1 {
-			servers = append(servers, file)
-		}
-	}
+	servers := t.serverCandidates(b.files)
 	if len(servers) != 1 {
 		return needsLayout("cannot determine which is the server: "+strings.Join(b.files, ", "), b.files[0])
 	}
@@ -141,6 +131,22 @@ func (t *probe) checkBuild(ctx context.Context, b *build) error {
 		return nil
 	}
 	return t.queryVersion(ctx, server)
+}
+
+// serverCandidates returns those of files that may be the server binary. Among several files it chooses by name.
+// Probing them all is unsafe, because a companion binary might simply start.
+func (t *probe) serverCandidates(files []string) []string {
+	var servers []string
+	for _, file := range files {
+		base := filepath.Base(file)
+		namedLikeServer := slices.ContainsFunc(t.names, func(name string) bool {
+			return base == name || isBuildOf(base, name)
+		})
+		if namedLikeServer || len(files) == 1 {
+			servers = append(servers, file)
+		}
+	}
+	return servers
 }
 
 // deriveCounter sets the counter that publish would derive from the version. Without a feed, pack cannot notice that two

@@ -69,12 +69,7 @@ func (p *packer) addFile(arg, full string, info fs.FileInfo) error {
 	slashed := filepath.ToSlash(full)
 	binAt := strings.LastIndex(slashed, "/bin/")
 	if binAt < 0 {
-		if cli.IsArchiveName(filepath.Base(arg)) {
-			return cli.Usagef("%s is an archive, not a binary\nFor GoReleaser, specify its dist directory.",
-				term.Clean(arg))
-		}
-		return cli.Usagef("cannot determine the platform of %s from its path\nSpecify it:  bin/<os>/<arch>/%s=%s",
-			term.Clean(arg), term.Clean(filepath.Base(arg)), term.Clean(arg))
+		return notUnderBinError(arg)
 	}
 	name := slashed[binAt+1:]
 
@@ -89,6 +84,16 @@ func (p *packer) addFile(arg, full string, info fs.FileInfo) error {
 
 	p.files = append(p.files, archive.PackFile{Name: name, Path: arg, Executable: info.Mode()&0o111 != 0})
 	return nil
+}
+
+// notUnderBinError returns the usage error for the file arg, whose path has no bin directory and so names no platform.
+func notUnderBinError(arg string) error {
+	if cli.IsArchiveName(filepath.Base(arg)) {
+		return cli.Usagef("%s is an archive, not a binary\nFor GoReleaser, specify its dist directory.",
+			term.Clean(arg))
+	}
+	return cli.Usagef("cannot determine the platform of %s from its path\nSpecify it:  bin/<os>/<arch>/%s=%s",
+		term.Clean(arg), term.Clean(filepath.Base(arg)), term.Clean(arg))
 }
 
 // addAs adds a file under an explicit name. It rejects only release signing keys.

@@ -270,7 +270,12 @@ func (t *probe) matchManifest(name string, reported api.Answer) error {
 			term.Clean(name), term.Clean(reported.Product), term.Clean(t.manifest.Product),
 			shellquote.Join(term.Clean(reported.Product)))
 	}
+	return t.matchVersion(name, reported)
+}
 
+// matchVersion returns an error if the binary name has reported another version than the manifest's. If only a leading
+// "v" differs, it corrects the manifest instead.
+func (t *probe) matchVersion(name string, reported api.Answer) error {
 	version := t.manifest.Version
 	if reported.Version == version {
 		return nil
@@ -278,7 +283,7 @@ func (t *probe) matchManifest(name string, reported api.Answer) error {
 	if strings.ContainsFunc(version, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil // the manifest's version is invalid, which archive.Pack reports later
 	}
-	// If only a leading "v" differs, the binary's spelling wins.
+
 	if strings.TrimPrefix(reported.Version, "v") == strings.TrimPrefix(version, "v") {
 		t.manifest.Version = reported.Version
 		t.note("the version is %s, as the binary reports; --version is %s", reported.Version, version)

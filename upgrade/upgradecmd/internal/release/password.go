@@ -49,11 +49,8 @@ func wrongPassword(path, password string) error {
 
 // passwordFault describes how an editor seems to have altered text, the content of a password file, or returns "".
 func passwordFault(text string) string {
-	// The file's last "\n" was trimmed from text. In UTF-16 that is half of a character, so also try with it restored.
-	for _, whole := range []string{text, text + "\n"} {
-		if plaintext.DescribeEncoding([]byte(whole)) == plaintext.IsUTF16 {
-			return "is in UTF-16 without a byte-order mark: save it as UTF-8"
-		}
+	if looksLikeUTF16Password(text) {
+		return "is in UTF-16 without a byte-order mark: save it as UTF-8"
 	}
 
 	// Random bytes are a valid password. They do not come from an editor, so the checks below do not apply.
@@ -73,6 +70,13 @@ func passwordFault(text string) string {
 		return "begins with a comment, which would be part of the password: remove that line"
 	}
 	return ""
+}
+
+// looksLikeUTF16Password reports whether text, the content of a password file, seems to be UTF-16. The file's last "\n"
+// was trimmed from text. In UTF-16 that is half of a character, so text is also tried with it restored.
+func looksLikeUTF16Password(text string) bool {
+	return plaintext.DescribeEncoding([]byte(text)) == plaintext.IsUTF16 ||
+		plaintext.DescribeEncoding([]byte(text+"\n")) == plaintext.IsUTF16
 }
 
 // isNotText reports whether r is invalid UTF-8, or neither printable nor common white space.

@@ -93,15 +93,19 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 	d.Signers = file.Head.Signers()
 	layout := layOut(s, d, r, slices.Sorted(maps.Keys(file.Head.Sizes)))
 	r.Notes = unusedNotes(layout)
+	return verifyAndExaminePacked(ctx, file, d, r, layout.Servers)
+}
 
-	// Verify the archive without requiring a signature, and look for keys in the unpacked server binaries.
-	policy := archive.Policy{Product: manifest.Product, AllowUnsigned: true, MaxSize: file.Size}
+// verifyAndExaminePacked verifies file, the archive of d, without requiring a signature, and searches its binaries that
+// are named in servers for public keys. A rejection only adds a warning to r, because the servers' own policy decides.
+func verifyAndExaminePacked(ctx context.Context, file *Archive, d *publish.Draft, r *feedResult,
+	servers []string) error {
+	policy := archive.Policy{Product: d.Manifest.Product, AllowUnsigned: true, MaxSize: file.Size}
 	policy.Program, policy.Platforms = file.serverBinary("", d.Servers)
-	err = file.check(ctx, policy, func(verified archive.Verified) error {
-		return examine(d, r, unpackedFiles(ctx, verified, layout.Servers), layout.Servers)
+	err := file.check(ctx, policy, func(verified archive.Verified) error {
+		return examine(d, r, unpackedFiles(ctx, verified, servers), servers)
 	})
 
-	// A rejection here is only a warning, because the servers' own policy decides.
 	var rejected *archive.Error
 	if errors.As(err, &rejected) {
 		r.Warnings = append(r.Warnings, "servers may reject the archive, and its keys were not compared: "+err.Error())

@@ -13,31 +13,42 @@ import (
 // bakeLines describes until when the new version is monitored after the upgrade: the bake time, during which it is
 // rolled back automatically, or else its remaining observation. It returns nil if the version is not monitored.
 func bakeLines(v term.View, s *api.Status) []string {
-	// Find the bake time that ends last, and count the crashes of all members.
-	var endsLast *api.StatusBake
-	crashes := 0
-	for _, m := range s.Members {
-		if m.Bake == nil {
-			continue
-		}
-		crashes += m.Bake.Crashes
-		if m.Bake.Until.IsZero() { // no end time to compare
-			continue
-		}
-		if endsLast == nil || m.Bake.Until.After(endsLast.Until) {
-			endsLast = m.Bake
-		}
-	}
+	endsLast := bakeThatEndsLast(s)
 	if endsLast == nil {
 		return observationLines(v, s)
 	}
 
 	text := term.Clean(endsLast.Version) + " is monitored until " + v.Clock(endsLast.Until) +
 		", and rolled back if it keeps crashing or stays unhealthy"
-	if crashes > 0 {
+	if crashes := totalBakeCrashes(s); crashes > 0 {
 		text += fmt.Sprintf("; crashes so far: %d", crashes)
 	}
 	return labelled(v, "Bake", text)
+}
+
+// bakeThatEndsLast returns the members' bake time with the latest end, or nil if none has an end.
+func bakeThatEndsLast(s *api.Status) *api.StatusBake {
+	var last *api.StatusBake
+	for _, m := range s.Members {
+		if m.Bake == nil || m.Bake.Until.IsZero() {
+			continue
+		}
+		if last == nil || m.Bake.Until.After(last.Until) {
+			last = m.Bake
+		}
+	}
+	return last
+}
+
+// totalBakeCrashes counts the crashes of all members during their bake time.
+func totalBakeCrashes(s *api.Status) int {
+	crashes := 0
+	for _, m := range s.Members {
+		if m.Bake != nil {
+			crashes += m.Bake.Crashes
+		}
+	}
+	return crashes
 }
 
 // observationLines describes until when, and for which faults, the new binary is observed. It returns nil if it is not.
@@ -90,11 +101,8 @@ func bakePlain(v term.View, s *api.Status) []string {
 		lines = append(lines, line)
 	}
 
-	// Abridged output shows one member, preferably one with an alarm.
 	if v.Brief && len(lines) > 1 {
-		hasAlarm := func(line string) bool { return strings.Contains(line, "  alarm=") }
-		shown := max(0, slices.IndexFunc(lines, hasAlarm))
-		lines = []string{fmt.Sprintf("%s  more=%d", lines[shown], len(lines)-1)}
+		lines = []string{abridgedBakeLine(lines)}
 	}
 
 	if observation := longestObservation(s); observation != nil {
@@ -102,4 +110,12 @@ func bakePlain(v term.View, s *api.Status) []string {
 		lines = append(lines, line+timePair("until", observation.Until))
 	}
 	return lines
+}
+
+// abridgedBakeLine returns the first of the members' lines that has an alarm, or else the very first, and counts the
+// others.
+func abridgedBakeLine(lines []string) string {
+	hasAlarm := func(line string) bool { return strings.Contains(line, "  alarm=") }
+	shown := max(0, slices.IndexFunc(lines, hasAlarm))
+	return fmt.Sprintf("%s  more=%d", lines[shown], len(lines)-1)
 }

@@ -31,22 +31,27 @@ func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []
 		waves = withoutLastParagraph(waves)
 	}
 
-	// The table gets the rest, after a blank line if there is space for one.
 	lines := slices.Concat(head, waves, counts)
-	forTable := height - len(lines) - len(tail)
-	const minTable = minRows + 2 // with the table's heading, and the line that counts the members not shown
-	switch {
-	case forTable > minTable:
-		if rows := rowLines(v, s, forTable-1); len(rows) > 0 {
-			lines = append(lines, "")
-			lines = append(lines, rows...)
-		}
-	case !situation.Ended(s):
-		// Space is short, so only a run that has not ended gets a table. The result of an ended run already names the
-		// members that have failed.
-		lines = append(lines, rowLines(v, s, forTable)...)
-	}
+	lines = append(lines, briefTableLines(v, s, height-len(lines)-len(tail))...)
 	return append(lines, tail...)
+}
+
+// briefTableLines returns the table of members for height lines, after a blank line if there is space for one. If space
+// is short, a run that has ended gets no table, because its result already names the members that have failed.
+func briefTableLines(v term.View, s *api.Status, height int) []string {
+	const minTable = minRows + 2 // with the table's heading, and the line that counts the members not shown
+	if height <= minTable {
+		if situation.Ended(s) {
+			return nil
+		}
+		return rowLines(v, s, height)
+	}
+
+	rows := rowLines(v, s, height-1)
+	if len(rows) == 0 {
+		return nil
+	}
+	return append([]string{""}, rows...)
 }
 
 // withoutLastParagraph drops the last line that is not indented, with the indented lines that continue it.

@@ -149,18 +149,7 @@ func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []str
 // briefSteps formats the upgrade plan of a large cluster as a short table. Members share a row if they have the same
 // version change and the same reason for their place in the order.
 func briefSteps(v term.View, p *api.PlanReport) []string {
-	groups := groupSteps(p.Steps)
-
-	// A long table keeps its first rows and its last, which is the leader's.
-	const firstRows = 3
-	hidden := 0
-	if len(groups) > firstRows+2 { // hiding a single row would save no line
-		last := len(groups) - 1
-		for _, group := range groups[firstRows:last] {
-			hidden += len(group.members)
-		}
-		groups = slices.Delete(groups, firstRows, last)
-	}
+	groups, hidden := withoutMiddleGroups(groupSteps(p.Steps))
 
 	var table term.Table
 	table.Add("MEMBERS", "NOW", "THEN", "BECAUSE")
@@ -180,6 +169,21 @@ func briefSteps(v term.View, p *api.PlanReport) []string {
 		lines[i] = term.Cut(lines[i], v.Width)
 	}
 	return lines
+}
+
+// withoutMiddleGroups shortens a long list of groups to its first few and its last, which is the leader's. hidden is
+// the number of members in the groups that it has removed.
+func withoutMiddleGroups(groups []stepGroup) (kept []stepGroup, hidden int) {
+	const firstRows = 3
+	if len(groups) <= firstRows+2 { // hiding a single row would save no line
+		return groups, 0
+	}
+
+	last := len(groups) - 1
+	for _, group := range groups[firstRows:last] {
+		hidden += len(group.members)
+	}
+	return slices.Delete(groups, firstRows, last), hidden
 }
 
 // A stepKind is a version change, and the reason for its place in the order.

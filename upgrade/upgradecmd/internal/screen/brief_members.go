@@ -115,10 +115,7 @@ func rowLines(v term.View, s *api.Status, height int) []string {
 
 // notableTable returns a heading, and a row for each of members.
 func notableTable(v term.View, s *api.Status, members []notable) []string {
-	// Long names leave no space for zones, which are counted above the table.
-	longNames := slices.ContainsFunc(members, func(m notable) bool { return len(m.ID)+len(m.Zone) > idWidth })
-	zonesFit := v.Width >= wideScreen || !longNames
-	showZones := zonesFit && hasZones(s)
+	showZones := zoneColumnFits(v, members) && hasZones(s)
 
 	table := term.Table{Min: []int{1}}
 	heading := []string{"", "MEMBER"}
@@ -142,6 +139,13 @@ func notableTable(v term.View, s *api.Status, members []notable) []string {
 		table.Add(row...)
 	}
 	return table.Lines()
+}
+
+// zoneColumnFits reports whether a table of members has space for their zones. Long names leave none on a narrow
+// screen, where the counts by zone above the table have to do.
+func zoneColumnFits(v term.View, members []notable) bool {
+	longNames := slices.ContainsFunc(members, func(m notable) bool { return len(m.ID)+len(m.Zone) > idWidth })
+	return v.Width >= wideScreen || !longNames
 }
 
 // sign returns the symbol that begins the row of m.

@@ -126,12 +126,7 @@ func mergeIdentical(checks []api.Check) []api.Check {
 	var groups [][]api.Check
 	indexOf := map[api.Check]int{}
 	for _, c := range checks {
-		// The key is the check without the fields in which members may differ.
-		key := c
-		key.Member = ""
-		key.Fix.Where = ""
-		key.At = time.Time{}
-
+		key := withoutMemberDetails(c)
 		i, seen := indexOf[key]
 
 		// Start a group for a new key. A check of the archive or the cluster has no member to list, and so always
@@ -149,6 +144,14 @@ func mergeIdentical(checks []api.Check) []api.Check {
 		merged = append(merged, mergeChecks(group))
 	}
 	return merged
+}
+
+// withoutMemberDetails returns c without the fields in which members with the same finding may differ.
+func withoutMemberDetails(c api.Check) api.Check {
+	c.Member = ""
+	c.Fix.Where = ""
+	c.At = time.Time{}
+	return c
 }
 
 // mergeChecks returns the first check of group, with the members of all, and all places at which to apply the fix.

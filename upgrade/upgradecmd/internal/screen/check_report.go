@@ -155,11 +155,7 @@ func notAsked(r api.CheckReport) (ids unasked) {
 
 // ReadyText summarizes a report whose checks allow the upgrade, and lists its warnings.
 func ReadyText(r api.CheckReport) (text string, warnings []string) {
-	for _, c := range Problems(r.Checks) {
-		prefix := strings.TrimPrefix(subjectOf(c)+": ", "--: ") // a check without a member gets no prefix
-		warnings = append(warnings, prefix+term.Clean(c.ID))
-	}
-
+	warnings = problemLabels(r.Checks)
 	checkedAtStart := notAsked(r) // members that have not run their own checks yet
 	if len(r.Members) > situation.MaxListed {
 		return briefReadyText(r, checkedAtStart), warnings
@@ -180,6 +176,15 @@ func ReadyText(r api.CheckReport) (text string, warnings []string) {
 		text += ", " + humanize.Count(len(warnings), "warning", "warnings") + " (" + strings.Join(warnings, ", ") + ")"
 	}
 	return text, warnings
+}
+
+// problemLabels returns "MEMBER: CHECK" for each problem among checks, or only "CHECK" if it concerns no member.
+func problemLabels(checks []api.Check) (labels []string) {
+	for _, c := range Problems(checks) {
+		prefix := strings.TrimPrefix(subjectOf(c)+": ", "--: ") // subjectOf returns "--" for no member
+		labels = append(labels, prefix+term.Clean(c.ID))
+	}
+	return labels
 }
 
 // NotReadyLines returns the closing summary for checks that block an upgrade.

@@ -82,28 +82,31 @@ func censusOf(s *api.Status) census {
 		c.versions[VersionOf(&m)]++
 		c.states[stateWord(s, &m)]++
 		c.zones[zone]++
-
-		// A member that is being upgraded is "in flight". Any other member that is unhealthy counts as silent.
-		inFlight := situation.InFlight(m.State)
-		switch {
-		case inFlight && !situation.Idle(*s):
-			c.inFlight++
-			c.busyIn[zone]++
-		case !m.Healthy:
-			c.silent++
-		}
-
-		// A member is done once it runs the new version and its turn is over.
-		onTarget := s.Run != nil && m.Version == s.Run.To
-		if onTarget && !inFlight {
-			c.doneIn[zone]++
-		}
+		c.countProgress(s, &m, zone)
 	}
 
 	if !hasZones(s) {
 		c.zones = nil
 	}
 	return c
+}
+
+// countProgress counts m, a member in zone, as in flight while it is being upgraded, or else as silent if it is
+// unhealthy. It also counts m as done if it runs the new version and its turn is over.
+func (c *census) countProgress(s *api.Status, m *api.StatusMember, zone string) {
+	hasTurn := situation.InFlight(m.State)
+	switch {
+	case hasTurn && !situation.Idle(*s):
+		c.inFlight++
+		c.busyIn[zone]++
+	case !m.Healthy:
+		c.silent++
+	}
+
+	onTarget := s.Run != nil && m.Version == s.Run.To
+	if onTarget && !hasTurn {
+		c.doneIn[zone]++
+	}
 }
 
 // statesText formats the number of members in each state, such as "3 done, 1 in flight, 5 pending".

@@ -18,6 +18,15 @@ func onMember(s *api.Status, m *api.StatusMember) string {
 // dataLines describes what happened to the data of members that rolled back. Abridged output shows one member,
 // preferring one whose data was not simply kept.
 func dataLines(v term.View, s *api.Status) (lines []string) {
+	for _, text := range FirstOf(v, dataOutcomeTexts(v, s)) { // all texts, unless the output is brief
+		lines = append(lines, Row(v, "data", text)...)
+	}
+	return lines
+}
+
+// dataOutcomeTexts returns a text for each member that reports what a rollback did to its data. In brief output, which
+// shows only the first text, the members whose data was simply kept go last.
+func dataOutcomeTexts(v term.View, s *api.Status) []string {
 	var texts, harmless []string
 	for _, m := range s.Members {
 		if m.Data == nil || m.Data.Outcome == "" {
@@ -29,18 +38,13 @@ func dataLines(v term.View, s *api.Status) (lines []string) {
 			text = term.Clean(m.ID) + ": " + text
 		}
 
-		// Brief output shows only the first text, so the members whose data was simply kept go last.
 		if v.Brief && m.Data.Outcome == tracking.DataKept {
 			harmless = append(harmless, text)
 		} else {
 			texts = append(texts, text)
 		}
 	}
-
-	for _, text := range FirstOf(v, append(texts, harmless...)) { // all texts, unless the output is brief
-		lines = append(lines, Row(v, "data", text)...)
-	}
-	return lines
+	return append(texts, harmless...)
 }
 
 // fileText formats the path, size and modification time of a data file.

@@ -100,13 +100,21 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 		return append(lines, labelled(v, "Updates", text)...)
 	}
 
-	// Mention a failed download of the latest release, unless the wait already has that reason.
-	latestFailed := download != nil && download.Failed != nil && download.Version == f.Latest
-	if latestFailed && download.Failed.Reason != waiting.Reason {
-		text := term.Clean(download.Failed.Message + " (" + download.Failed.Reason + ")")
-		lines = append(lines, labelled(v, "Download", text)...)
-	}
+	lines = append(lines, failedDownloadLines(v, f)...)
 	return append(lines, whyLines(v, "Updates", waiting)...)
+}
+
+// failedDownloadLines describes a failed download of the latest release, unless f.Waiting already has that reason.
+// f.Waiting must not be nil.
+func failedDownloadLines(v term.View, f *api.StatusFeed) []string {
+	download := f.Download
+	if download == nil || download.Failed == nil || download.Version != f.Latest {
+		return nil
+	}
+	if download.Failed.Reason == f.Waiting.Reason {
+		return nil
+	}
+	return labelled(v, "Download", term.Clean(download.Failed.Message+" ("+download.Failed.Reason+")"))
 }
 
 // waitsForProblem reports whether updates wait because of the problem with reading the feed.
@@ -188,17 +196,21 @@ func feedPlain(f *api.StatusFeed) []string {
 	}
 	lines := []string{head}
 
-	addWait := func(key string, w *tracking.Waiting) {
-		lines = append(lines, key+"="+term.Clean(w.Reason)+timePair("until", w.Until)+"  "+term.Quote(w.Message))
-		if w == situation.FeedBlocked(*f) { // this wait needs manual intervention
-			lines = append(lines, "todo  "+term.Clean(w.Do))
-		}
-	}
 	if f.Problem != nil {
-		addWait("feed-problem", f.Problem)
+		lines = append(lines, feedWaitPlain(f, "feed-problem", f.Problem)...)
 	}
 	if f.Waiting != nil && !waitsForProblem(f) { // a wait for f.Problem would only repeat it
-		addWait("feed-waiting", f.Waiting)
+		lines = append(lines, feedWaitPlain(f, "feed-waiting", f.Waiting)...)
+	}
+	return lines
+}
+
+// feedWaitPlain returns the line with key for w, which is the problem or the wait of f. If w needs manual intervention,
+// a second line says what to do.
+func feedWaitPlain(f *api.StatusFeed, key string, w *tracking.Waiting) []string {
+	lines := []string{key + "=" + term.Clean(w.Reason) + timePair("until", w.Until) + "  " + term.Quote(w.Message)}
+	if w == situation.FeedBlocked(*f) {
+		lines = append(lines, "todo  "+term.Clean(w.Do))
 	}
 	return lines
 }

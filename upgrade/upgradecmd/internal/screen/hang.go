@@ -33,16 +33,7 @@ func PutBackOn(v term.View, s *api.Status, id string, flags ...string) string {
 // localCommand returns the command line with which the operator runs the subcommand name on the machine of the member
 // id.
 func localCommand(v term.View, s *api.Status, id, name string, flags ...string) string {
-	serverPath := "" // the path of that member's binary, if known
-	if id == s.ObservedBy || situation.Single(s) {
-		serverPath = s.ProgramPath
-	}
-	for _, m := range s.Members {
-		if m.ID == id && m.ProgramPath != "" {
-			serverPath = m.ProgramPath
-		}
-	}
-
+	serverPath := memberBinaryPath(s, id)
 	line := v.Hint(append([]string{name}, flags...)...)
 	if serverPath == "" {
 		return line
@@ -58,6 +49,21 @@ func localCommand(v term.View, s *api.Status, id, name string, flags ...string) 
 	// Any other binary may lack the upgrade commands, and is passed with --program.
 	programFlag := PutBackWords(serverPath)[1:] // the words that follow "put-back"
 	return v.Hint(slices.Concat([]string{name}, programFlag, flags)...)
+}
+
+// memberBinaryPath returns the path of the binary of the member id, or "" if it is unknown. The member's own entry in s
+// takes precedence over the path that the responding server reports for itself.
+func memberBinaryPath(s *api.Status, id string) string {
+	serverPath := ""
+	if id == s.ObservedBy || situation.Single(s) {
+		serverPath = s.ProgramPath
+	}
+	for _, m := range s.Members {
+		if m.ID == id && m.ProgramPath != "" {
+			serverPath = m.ProgramPath
+		}
+	}
+	return serverPath
 }
 
 // SilentLines explains how to roll back a server that has been unresponsive for the duration silent, and may hang on a

@@ -38,18 +38,7 @@ func fit(all []api.StatusMember, n int) (shown, rest []api.StatusMember) {
 	if len(all) <= n {
 		return all, nil
 	}
-	rows := max(n-1, 1)
-
-	// Choose by index, so that the members keep their order.
-	byUrgency := make([]int, len(all))
-	for i := range byUrgency {
-		byUrgency[i] = i
-	}
-	stable.Sort(byUrgency, func(a, b int) int { return urgency(&all[b]) - urgency(&all[a]) })
-	keep := make(map[int]bool, rows)
-	for _, i := range byUrgency[:rows] {
-		keep[i] = true
-	}
+	keep := mostUrgentIndexes(all, max(n-1, 1))
 
 	for i, m := range all {
 		if keep[i] {
@@ -59,6 +48,21 @@ func fit(all []api.StatusMember, n int) (shown, rest []api.StatusMember) {
 		}
 	}
 	return shown, rest
+}
+
+// mostUrgentIndexes returns the set of the indexes of the n most urgent members. Earlier members win a tie.
+func mostUrgentIndexes(members []api.StatusMember, n int) map[int]bool {
+	byUrgency := make([]int, len(members))
+	for i := range byUrgency {
+		byUrgency[i] = i
+	}
+	stable.Sort(byUrgency, func(a, b int) int { return urgency(&members[b]) - urgency(&members[a]) })
+
+	chosen := make(map[int]bool, n)
+	for _, i := range byUrgency[:n] {
+		chosen[i] = true
+	}
+	return chosen
 }
 
 // urgency rates how important it is to show m when not all members fit. Higher is more important.

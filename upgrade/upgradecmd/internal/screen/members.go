@@ -45,11 +45,7 @@ func howFar(v term.View, s api.Status) string {
 	}
 
 	if working && !situation.Single(&s) {
-		text += "   " + progressText(&s)
-		s.ObservedAt = v.Now // estimate the remaining time from now
-		if s.Waves == nil {  // otherwise the line about the waves has the estimate
-			text += leftSuffix(&s)
-		}
+		text += "   " + progressAndEstimateText(v, s)
 	}
 
 	switch {
@@ -61,6 +57,17 @@ func howFar(v term.View, s api.Status) string {
 		text += "   " + v.Yellow("WAITING")
 	}
 	return text
+}
+
+// progressAndEstimateText describes the run's progress, and the time that remains from now. A run in waves gets no
+// estimate here, because the line about the waves has it.
+func progressAndEstimateText(v term.View, s api.Status) string {
+	text := progressText(&s)
+	if s.Waves != nil {
+		return text
+	}
+	s.ObservedAt = v.Now // leftSuffix estimates from this time
+	return text + leftSuffix(&s)
 }
 
 // title returns the run's product and versions, and marks a rollback as such.

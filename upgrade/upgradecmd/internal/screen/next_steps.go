@@ -186,11 +186,7 @@ func rescueLines(v term.View, s *api.Status) (lines []string) {
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	s.ObservedAt = v.Now // NeedsIntervention measures how long a wait has lasted up to this time
 
-	// If the operator has to act, show the first of the next steps, provided that it is manual and so has no command.
-	var manual []situation.Step
-	if situation.NeedsIntervention(&s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
-		manual = sit.Next[:1]
-	}
+	manual := requiredManualStep(&s, sit)
 	rescue := rescueSteps(&s, sit) // the recovery commands for a member that hangs
 
 	// The display treats a line of the full width as truncated, so wrap one column earlier.
@@ -210,6 +206,15 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 		steps = slices.Concat(manual, rescue)
 	}
 	return StepLines(narrow, &s, steps)
+}
+
+// requiredManualStep returns the first of the next steps, if the operator has to act and that step is manual, which
+// means that it has no command. Otherwise it returns nil.
+func requiredManualStep(s *api.Status, sit situation.Situation) []situation.Step {
+	if situation.NeedsIntervention(s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
+		return sit.Next[:1]
+	}
+	return nil
 }
 
 // HeldUpLines returns a warning if a cancellation has to wait for a member that has not returned from its restart.

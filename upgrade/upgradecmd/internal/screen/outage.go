@@ -74,18 +74,21 @@ func foundText(o Outage) string {
 		return term.Clean(o.Member) + " is restarting; watching through " + through
 	}
 
-	text := "again through " + through + " after " + term.SpanText(o.Took)
+	return "again through " + through + " after " + term.SpanText(o.Took) + missedLinesSuffix(o)
+}
 
-	// Mention the lost lines or else, in o.Follow, those that were written during the outage and are printed next.
+// missedLinesSuffix mentions the log lines that were lost in the outage o, or else those that were written during it
+// and are printed next. It returns "" if there are none.
+func missedLinesSuffix(o Outage) string {
 	switch {
 	case o.Missed > 0:
-		text += fmt.Sprintf("; %s no longer available", humanize.Count(o.Missed, "line", "lines"))
+		return fmt.Sprintf("; %s no longer available", humanize.Count(o.Missed, "line", "lines"))
 	case o.Follow == 1:
-		text += ", 1 missed line follows"
+		return ", 1 missed line follows"
 	case o.Follow > 1:
-		text += fmt.Sprintf(", %d missed lines follow", o.Follow)
+		return fmt.Sprintf(", %d missed lines follow", o.Follow)
 	}
-	return text
+	return ""
 }
 
 // causeText formats a connection error with the host, but without the request's method and path.

@@ -205,19 +205,23 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	v := r.view(r.ahead)
 	r.reportWait(v, s.Waiting)
 
-	// Print a result of canary analysis only if it differs from the last one, r.canary.
-	news := canaryNews(v, &s)
-	if news != "" && news != r.canary {
-		r.say(canaryPlain(v, *s.Analysis))
-		if situation.Held(&s) { // the analysis has paused the upgrade, so list the operator's options
-			r.print(stepsPlain(v, &s, situation.Of(&s, v.Now).Next)...)
-		}
-	}
-	r.canary = news
+	r.reportCanaryNews(v, &s)
 
 	if situation.Held(&s) {
 		r.what = "paused by canary analysis" // for the heartbeat line
 	}
+}
+
+// reportCanaryNews prints the result of canary analysis in s, if it differs from the last one. The caller holds r.mu.
+func (r *plainReporter) reportCanaryNews(v term.View, s *api.Status) {
+	news := canaryNews(v, s)
+	if news != "" && news != r.canary {
+		r.say(canaryPlain(v, *s.Analysis))
+		if situation.Held(s) { // the analysis has paused the upgrade, so list the operator's options
+			r.print(stepsPlain(v, s, situation.Of(s, v.Now).Next)...)
+		}
+	}
+	r.canary = news
 }
 
 // reportWait records what the run is waiting for, and logs if a wait has begun or ended.
@@ -258,12 +262,7 @@ func (r *plainReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	// Print the advice only once per outage: r.silence is the start time of the last outage that got it.
-	advice := SilentLines(r.view(r.ahead), &r.latest, time.Since(o.Since))
-	if advice != nil && r.silence != o.Since {
-		r.silence = o.Since
-		r.say(strings.Join(advice, ""))
-	}
+	r.adviseOncePerOutage(o)
 
 	switch {
 	case noQuorumText(o) != "" && r.noQuorum != o.Since:
@@ -276,6 +275,16 @@ func (r *plainReporter) Lost(o Outage) {
 		r.say("watching " + o.Product + " is restarting; waiting for it")
 	case !o.Planned:
 		r.say("connection lost: " + causeText(o.Err) + "; the " + o.Run + " continues, trying " + o.Targets + " again")
+	}
+}
+
+// adviseOncePerOutage prints how to roll back locally if a restart is overdue, unless the outage o has already got that
+// advice. The caller holds r.mu.
+func (r *plainReporter) adviseOncePerOutage(o Outage) {
+	advice := SilentLines(r.view(r.ahead), &r.latest, time.Since(o.Since))
+	if advice != nil && r.silence != o.Since {
+		r.silence = o.Since // identifies the outage
+		r.say(strings.Join(advice, ""))
 	}
 }
 

@@ -315,18 +315,21 @@ func (r *ttyReporter) Line(l tracking.Line) {
 	}
 
 	v := r.outv(r.ahead)
-	var lines []string
-
-	// Print a member's held restart line before its failure. That is in order only if the restart line is no older than
-	// the last line printed, whose time is r.last.
-	restart, held := r.held[l.Member]
-	if held && isFailure(l) && !restart.At.Before(r.last) {
-		delete(r.held, l.Member)
-		lines = append(lines, transcriptLines(v, restart)...)
-	}
-
+	lines := r.takeRestartLineBefore(v, l)
 	r.last = l.At
 	r.printAbove(append(lines, transcriptLines(v, l)...)...)
+}
+
+// takeRestartLineBefore removes and formats the restart line that was held back for the member of l, if l is a failure.
+// It returns nil for a restart line older than the last line printed, which would be out of order. The caller holds
+// r.mu.
+func (r *ttyReporter) takeRestartLineBefore(v term.View, l tracking.Line) []string {
+	restart, held := r.held[l.Member]
+	if !held || !isFailure(l) || restart.At.Before(r.last) {
+		return nil
+	}
+	delete(r.held, l.Member)
+	return transcriptLines(v, restart)
 }
 
 // transcriptLines formats a transcript line, in red if it reports a failure.
@@ -356,13 +359,7 @@ func (r *ttyReporter) Lost(o Outage) {
 	defer r.mu.Unlock()
 
 	v := r.outv(r.ahead)
-
-	// Print the advice only once per outage: r.silence is the start time of the last outage that got it.
-	advice := SilentLines(v, &r.latest, time.Since(o.Since))
-	if advice != nil && r.silence != o.Since {
-		r.silence = o.Since
-		r.printAbove(advice...) // the live region would cut the command to the width of the terminal
-	}
+	r.adviseOncePerOutage(v, o)
 
 	if !o.Planned {
 		r.show(func(v term.View) []string { return outageLines(v, o) })
@@ -380,6 +377,16 @@ func (r *ttyReporter) Lost(o Outage) {
 		last := len(lines) - 1
 		return slices.Concat(lines[:last], absentLines(v, &status, time.Since(o.Since)), lines[last:])
 	})
+}
+
+// adviseOncePerOutage prints how to roll back locally if a restart is overdue, unless the outage o has already got that
+// advice. The caller holds r.mu.
+func (r *ttyReporter) adviseOncePerOutage(v term.View, o Outage) {
+	advice := SilentLines(v, &r.latest, time.Since(o.Since))
+	if advice != nil && r.silence != o.Since {
+		r.silence = o.Since     // identifies the outage
+		r.printAbove(advice...) // the live region would cut the command to the width of the terminal
+	}
 }
 
 // Found prints that the connection to a server is restored after the outage o.

@@ -60,8 +60,11 @@ func lineText(v term.View, margin string, l tracking.Line) []string {
 	if !v.Brief {
 		return term.Wrap(prefix, strings.Repeat(" ", len(prefix)), text, v.Width)
 	}
+	return wrapToTwoLines(v, prefix, text)
+}
 
-	// A brief screen gives each event two lines at most, so shorten the text to fit.
+// wrapToTwoLines wraps text after prefix, and shortens it in the middle so that it fits in two lines.
+func wrapToTwoLines(v term.View, prefix, text string) []string {
 	const hang = "          "
 	const unused = 10 // the columns allowed for what wrapping between words leaves empty
 	space := max(2*v.Width-len(prefix)-len(hang)-unused, idWidth)

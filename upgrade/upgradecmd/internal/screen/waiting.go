@@ -31,20 +31,24 @@ func waitingLines(v term.View, s api.Status) []string {
 		}
 	}
 
-	// Say whether the operator has to act.
-	switch situation.ReasonOf(wait.Reason).Wait {
+	text += waitActionSuffix(v, s)
+	return append([]string{""}, term.Wrap(v.Yellow("Waiting")+": ", "  ", text+".", v.Width)...)
+}
+
+// waitActionSuffix returns a sentence to append, which says whether the operator has to act on s.Waiting, or "".
+func waitActionSuffix(v term.View, s api.Status) string {
+	switch situation.ReasonOf(s.Waiting.Reason).Wait {
 	case situation.Routine:
-		text += ". No action is required"
+		return ". No action is required"
 	case situation.Manual:
 		s.ObservedAt = v.Now // NeedsIntervention measures how long the wait has lasted up to this time
 		if situation.NeedsIntervention(&s) {
-			text += ". This needs manual intervention"
+			return ". This needs manual intervention"
 		}
 	case 0: // the reason is unknown here, and comes from a newer server
-		text += ". To do: " + ServerText(v, cmp.Or(wait.Do, "check the logs"))
+		return ". To do: " + ServerText(v, cmp.Or(s.Waiting.Do, "check the logs"))
 	}
-
-	return append([]string{""}, term.Wrap(v.Yellow("Waiting")+": ", "  ", text+".", v.Width)...)
+	return ""
 }
 
 // CommandsIn expands the commands in a server's message to full command lines, and protects them from wrapping.

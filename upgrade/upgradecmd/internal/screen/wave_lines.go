@@ -23,11 +23,7 @@ const maxSizes = 6
 func sizesText(sizes []int) string {
 	var parts []string
 	for len(sizes) > 0 {
-		repeats := 1
-		for repeats < len(sizes) && sizes[repeats] == sizes[0] {
-			repeats++
-		}
-
+		repeats := leadingRepeats(sizes)
 		if repeats > 2 {
 			parts = append(parts, fmt.Sprintf("%d x %d", repeats, sizes[0]))
 			sizes = sizes[repeats:]
@@ -41,6 +37,15 @@ func sizesText(sizes []int) string {
 		parts = append(parts[:maxSizes-1], "...")
 	}
 	return strings.Join(parts, ", ")
+}
+
+// leadingRepeats counts the consecutive elements at the start of sizes that equal the first. sizes must not be empty.
+func leadingRepeats(sizes []int) int {
+	repeats := 1
+	for repeats < len(sizes) && sizes[repeats] == sizes[0] {
+		repeats++
+	}
+	return repeats
 }
 
 // leftSpan formats an estimate of the remaining time. From five minutes up, it omits the seconds.
