@@ -22,9 +22,7 @@ var formatPrefix = fmt.Appendf(nil, `{"format":%d,`, Format)
 // checkFormat returns the format number of a stored value. The error wraps ErrFormat if the format is too new, and
 // ErrDamaged if the value has none.
 func checkFormat(data []byte) (int, error) {
-	// Most values begin with the current format and have no second "format" key, which could override it. Skip parsing
-	// them here, since decoding validates the JSON later.
-	if bytes.HasPrefix(data, formatPrefix) && bytes.Count(data, []byte(`"format":`)) == 1 {
+	if plainlyHasCurrentFormat(data) {
 		return Format, nil
 	}
 
@@ -44,6 +42,12 @@ func checkFormat(data []byte) (int, error) {
 		return format, fmt.Errorf("format %d, this binary knows up to %d: %w", format, Format, ErrFormat)
 	}
 	return format, nil
+}
+
+// plainlyHasCurrentFormat reports whether data begins with the current format and has no second "format" key, which
+// could override it. That spares parsing most values twice, since decoding validates the JSON later.
+func plainlyHasCurrentFormat(data []byte) bool {
+	return bytes.HasPrefix(data, formatPrefix) && bytes.Count(data, []byte(`"format":`)) == 1
 }
 
 // damaged wraps the error from decoding the value of key in ErrDamaged.

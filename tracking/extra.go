@@ -57,17 +57,8 @@ func decode(data []byte, v any) (Extra, error) {
 		return "", errors.New("null in place of an object")
 	}
 
-	// Take out each field that the struct has, which leaves the unknown ones.
-	for i := range object.NumField() {
-		name := jsonName(object.Type().Field(i))
-		raw, found := remaining[name]
-		if name == "-" || !found {
-			continue
-		}
-		delete(remaining, name)
-		if err := decodeField(raw, object.Field(i)); err != nil {
-			return "", fmt.Errorf("%s: %w", name, err)
-		}
+	if err := takeKnownFields(remaining, object); err != nil {
+		return "", err
 	}
 	nilEmptySlices(object)
 
@@ -76,6 +67,23 @@ func decode(data []byte, v any) (Extra, error) {
 	}
 	unknown, err := json.Marshal(remaining)
 	return Extra(unknown), err
+}
+
+// takeKnownFields decodes each of the JSON values for which the struct object has a field, and deletes it from values.
+// That leaves the unknown fields.
+func takeKnownFields(values map[string]json.RawMessage, object reflect.Value) error {
+	for i := range object.NumField() {
+		name := jsonName(object.Type().Field(i))
+		raw, found := values[name]
+		if name == "-" || !found {
+			continue
+		}
+		delete(values, name)
+		if err := decodeField(raw, object.Field(i)); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
 }
 
 // decodeField decodes the JSON in data into the zero value f. Each struct within f keeps its unknown JSON fields in its
@@ -90,24 +98,30 @@ func decodeField(data []byte, f reflect.Value) error {
 		f.Set(reflect.New(f.Type().Elem()))
 		return decodeField(data, f.Elem())
 	case f.Kind() == reflect.Slice:
-		var list []json.RawMessage
-		err := json.Unmarshal(data, &list)
-		f.Set(reflect.MakeSlice(f.Type(), len(list), len(list)))
-		if err != nil {
-			return err
-		}
-		for i, element := range list {
-			if err := decodeField(element, f.Index(i)); err != nil {
-				return err
-			}
-		}
-		return nil
+		return decodeSliceField(data, f)
 	}
 
 	// f is a struct without JSON methods. decode returns its unknown fields, which go into its field Extra.
 	extra, err := decode(data, f.Addr().Interface())
 	extraOf(f).SetString(string(extra))
 	return err
+}
+
+// decodeSliceField decodes the JSON array in data into the slice f, one element at a time, so that each element keeps
+// its unknown fields.
+func decodeSliceField(data []byte, f reflect.Value) error {
+	var list []json.RawMessage
+	err := json.Unmarshal(data, &list)
+	f.Set(reflect.MakeSlice(f.Type(), len(list), len(list)))
+	if err != nil {
+		return err
+	}
+	for i, element := range list {
+		if err := decodeField(element, f.Index(i)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // encode returns v, a struct without JSON methods, as a JSON object. It includes the unknown fields in v.Extra, unless
@@ -121,8 +135,12 @@ func encode(v any) ([]byte, error) {
 	if !hasExtra(object) {
 		return data, nil // the usual case: there are no unknown fields at any depth
 	}
+	return restoreUnknownFields(data, object)
+}
 
-	// json.Marshal has left out the unknown fields. Split its output into values by name, to rebuild the object.
+// restoreUnknownFields returns data, the output of json.Marshal for the struct object, with the unknown fields that
+// json.Marshal has left out.
+func restoreUnknownFields(data []byte, object reflect.Value) ([]byte, error) {
 	var knownValues map[string]json.RawMessage
 	if err := json.Unmarshal(data, &knownValues); err != nil {
 		return nil, err

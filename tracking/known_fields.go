@@ -29,15 +29,18 @@ func knownEnd(data []byte, t reflect.Type) int {
 			return false
 		}
 		searchFrom = i + 1
-
-		if !isBare(fieldType) {
-			return true // the field is no object, or its own methods keep its unknown fields
-		}
-
-		// The field holds a struct without JSON methods, whose keys must be known too.
-		value := bytes.TrimPrefix(rest, []byte(":"))
-		return knownEnd(value, fieldType) >= 0
+		return holdsOnlyKnownKeys(rest, fieldType)
 	})
+}
+
+// holdsOnlyKnownKeys reports whether a plain json.Unmarshal into a field of type t would lose no unknown fields.
+// afterKey is the JSON that follows the field's key.
+func holdsOnlyKnownKeys(afterKey []byte, t reflect.Type) bool {
+	if !isBare(t) {
+		return true // the field is no object, or its own methods keep its unknown fields
+	}
+	value := bytes.TrimPrefix(afterKey, []byte(":"))
+	return knownEnd(value, t) >= 0
 }
 
 // knownArrayEnd is knownEnd for an array whose elements have the given type.

@@ -56,22 +56,27 @@ func (c *RunCodec) read(raw []byte) bool {
 		return c.add(raw, 0)
 	}
 
-	// Keep the cached lines after the dropped ones. c.ends holds the end offset of each line in c.raw, the previous
-	// JSON, so subtract the length of the dropped part.
-	shift := c.startOf(dropped)
-	next := RunCodec{lines: slices.Clone(c.lines[dropped:])}
-	for _, end := range c.ends[dropped:] {
-		next.ends = append(next.ends, end-shift)
-	}
+	next := c.linesAfter(dropped)
 
 	// If raw has more than the reused lines, skip the comma after them and decode the rest.
-	reusedLen := len(c.raw) - shift
+	reusedLen := len(c.raw) - c.startOf(dropped)
 	if len(raw) > reusedLen && !next.add(raw[reusedLen+1:], reusedLen+1) {
 		return false
 	}
 	next.raw = bytes.Clone(raw)
 	*c = next
 	return true
+}
+
+// linesAfter returns a cache with the lines of c except the first dropped ones. Its end offsets count from the first
+// remaining line. The caller sets its field raw.
+func (c *RunCodec) linesAfter(dropped int) RunCodec {
+	droppedLen := c.startOf(dropped)
+	rest := RunCodec{lines: slices.Clone(c.lines[dropped:])}
+	for _, end := range c.ends[dropped:] {
+		rest.ends = append(rest.ends, end-droppedLen)
+	}
+	return rest
 }
 
 // droppedLines returns how many of the cached lines are missing from the start of raw, a later state of the event log.
@@ -138,6 +143,13 @@ func (c *RunCodec) Encode(r Run) ([]byte, error) {
 	data = data[:len(data)-1]
 	data = slices.Grow(data, len(c.raw)+2*maxText)
 	data = append(data, logField...)
+	return c.appendLogAndClose(data, log)
+}
+
+// appendLogAndClose appends the lines of log to data, the JSON of a run that ends with the opening bracket of its log.
+// It then closes the log and the run.
+func (c *RunCodec) appendLogAndClose(data []byte, log []Line) ([]byte, error) {
+	var err error
 	for i, line := range log {
 		if i > 0 {
 			data = append(data, ',')

@@ -153,12 +153,8 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 
 	o.successor.Answer(q)
 	if q.Progress {
-		progressErr := o.progress.Check(ctx)
-		if err := o.life.ShuttingDown(); err != nil { // it may have begun during the check
+		if err := o.confirmProgress(ctx); err != nil {
 			return nil, record.Unavailable(err)
-		}
-		if progressErr != nil {
-			return nil, record.Unavailable(progressErr)
 		}
 	}
 
@@ -175,6 +171,16 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 			Message: "no checksum: " + err.Error(), Remedy: "look at the log of " + o.self}
 	}
 	return json.Marshal(reply)
+}
+
+// confirmProgress checks this member's replication progress. A shutdown that has begun during the check overrides its
+// result.
+func (o *Orchestrator) confirmProgress(ctx context.Context) error {
+	progressErr := o.progress.Check(ctx)
+	if err := o.life.ShuttingDown(); err != nil {
+		return err
+	}
+	return progressErr
 }
 
 // PeerProbe returns a health probe for the Probe field of [cluster.Static]. The probe uses client to request a member's

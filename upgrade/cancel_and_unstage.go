@@ -36,10 +36,16 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 	if restartCancelled || opt.Restart != "" {
 		return nil
 	}
+	return o.cancelOrRemoveRun(ctx, opt)
+}
 
+// cancelOrRemoveRun cancels the run in progress, or else removes the staged or ended run. It then waits until that has
+// taken effect on this member.
+func (o *Orchestrator) cancelOrRemoveRun(ctx context.Context, opt UnstageOptions) error {
+	// The callback is repeated after a write conflict, and only its last attempt counts.
 	var cancelledID string // the run that is being cancelled
 	var removed bool       // this call has removed a run
-	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		cancelledID = ""
 		removed = false
 		if v.Run.Status == tracking.Working || v.Run.GoesBack() {

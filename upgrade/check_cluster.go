@@ -117,34 +117,37 @@ func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
 
 // checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
 func checkQuorum(v *decide.View, opt CheckOptions) []Check {
-	// QuorumChecks returns a single check, which assumes that all members are up.
-	checks := v.QuorumChecks(opt.AllowOutage)
-	quorum := &checks[0] // a pointer, so that changes to quorum show in checks
-	if quorum.Result != Pass {
-		return checks
+	checks := v.QuorumChecks(opt.AllowOutage) // a single check, which assumes that all members are up
+	if checks[0].Result == Pass {
+		noteMembersDown(&checks[0], v.Without(opt.Forget).Members)
+		requireQuorumWithoutExcluded(&checks[0], v, opt)
 	}
+	return checks
+}
 
-	// The check has passed. If a member that takes part is down, say that the result depends on its return.
-	included := v.Without(opt.Forget).Members
-	if slices.ContainsFunc(included, func(m cluster.Member) bool { return !m.Healthy }) {
+// noteMembersDown adds to a passed quorum check that its result depends on the return of those members that are down.
+func noteMembersDown(quorum *Check, members []cluster.Member) {
+	if slices.ContainsFunc(members, func(m cluster.Member) bool { return !m.Healthy }) {
 		quorum.Title = strings.TrimSuffix(quorum.Title, ".") + ", once the others answer."
 	}
+}
 
-	// The quorum must also hold without the excluded members, unless the operator allows an outage.
+// requireQuorumWithoutExcluded fails a passed quorum check if the quorum does not hold without the members in
+// opt.Forget. If the operator allows an outage, it only changes the check's title.
+func requireQuorumWithoutExcluded(quorum *Check, v *decide.View, opt CheckOptions) {
 	refusal := refusalWithoutExcluded(*v, opt.Forget)
 	if refusal == nil {
-		return checks
+		return
 	}
 
 	problem := "Without " + strings.Join(opt.Forget, " ") + " " + refusal.Message
 	if opt.AllowOutage {
 		quorum.Title = problem + "; that outage is allowed."
-		return checks
+		return
 	}
 	quorum.Result = Fail
 	quorum.Title = problem + "."
 	quorum.Fix.Text = refusal.Remedy
-	return checks
 }
 
 // refusalWithoutExcluded returns why no run could start in v if exactly the excluded members were down. It returns nil

@@ -50,15 +50,18 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 
 	// The recorded run blocks the upgrade.
 	check.Result = Fail
-	if run.Wish == tracking.Cancel { // the run is already being cancelled, so the operator only has to wait
-		refusal := refuseCancelling(run)
-		check.Title = refusal.Message + "."
-		check.Fix.Text = refusal.Remedy
-		return check
-	}
-	check.Title = describeBlockingRun(run)
-	check.Fix.Text = remedy
+	check.Title, check.Fix.Text = explainBlockingRun(run, remedy)
 	return check
+}
+
+// explainBlockingRun returns the title and the fix of a check that fails because of run. The fix is remedy, unless run
+// is already being cancelled, so that the operator only has to wait.
+func explainBlockingRun(run *tracking.Run, remedy string) (title, fix string) {
+	if run.Wish == tracking.Cancel {
+		refusal := refuseCancelling(run)
+		return refusal.Message + ".", refusal.Remedy
+	}
+	return describeBlockingRun(run), remedy
 }
 
 // whyRunIsNoObstacle returns an explanation for the operator if the recorded run has already staged rel, or if the

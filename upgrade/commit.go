@@ -65,13 +65,18 @@ func (o *Orchestrator) committedRun(ctx context.Context, v *decide.View, by stri
 		return nil, record.ErrRetry
 	}
 
+	return draftCommit(v, by, previous), nil
+}
+
+// draftCommit returns the run of v, marked as committed by operator. previous is the version that the commit removes.
+func draftCommit(v *decide.View, operator, previous string) *tracking.Run {
 	run := v.Draft()
 	run.Committed = v.Now
-	run.CommittedBy = by
+	run.CommittedBy = operator
 	run.Ran = []string{v.Local.Version}
 	v.NoteCommit(&run, v.Local.Version)
 	text := fmt.Sprintf("committed%s: %s stays, %s is removed from all members; rollback is no longer possible",
-		decide.By(by), v.Local.Version, previous)
+		decide.By(operator), v.Local.Version, previous)
 	run.Add(v.Now, "", "run.committed", text)
-	return &run, nil
+	return &run
 }

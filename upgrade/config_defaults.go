@@ -115,14 +115,8 @@ func (c *Config) setDefaultTimeouts() {
 	c.BusyTimeout = min(c.BusyTimeout, forever)
 	defaultMemberTimeout := max(limits.DefaultMemberTimeout, limits.MemberHealthyFactor*min(c.MinHealthy, forever))
 
-	// If Stop may take long, the defaults of RestartLease and MemberTimeout grow, so that they do not cut it short.
 	if c.StopTimeout > defaultStopTimeout {
-		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
-		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(defaultMemberTimeout, 3*c.StopTimeout))
-		if limit := min(c.RestartLease, c.MemberTimeout); limit <= c.StopTimeout {
-			c.Logger.Warn("StopTimeout exceeds RestartLease or MemberTimeout, so a long Stop installs nothing",
-				"stop_timeout", c.StopTimeout, "limit", limit)
-		}
+		c.allowForLongStop(defaultMemberTimeout)
 	}
 
 	c.StageTimeout = cmp.Or(c.StageTimeout, 10*time.Minute)
@@ -140,6 +134,17 @@ func (c *Config) setDefaultTimeouts() {
 	c.RestartLease = min(c.RestartLease, c.MemberTimeout)
 	if c.ConfirmTimeout == 0 {
 		c.ConfirmTimeout = max(c.MemberTimeout/limits.ConfirmDivisor, limits.ConfirmHealthyFactor*c.MinHealthy)
+	}
+}
+
+// allowForLongStop gives RestartLease and MemberTimeout longer defaults, so that they do not cut a long Stop hook
+// short. It warns if the application's own values do.
+func (c *Config) allowForLongStop(defaultMemberTimeout time.Duration) {
+	c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
+	c.MemberTimeout = cmp.Or(c.MemberTimeout, max(defaultMemberTimeout, 3*c.StopTimeout))
+	if limit := min(c.RestartLease, c.MemberTimeout); limit <= c.StopTimeout {
+		c.Logger.Warn("StopTimeout exceeds RestartLease or MemberTimeout, so a long Stop installs nothing",
+			"stop_timeout", c.StopTimeout, "limit", limit)
 	}
 }
 

@@ -54,18 +54,9 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 			"member", id, "error", err)
 	}
 
-	// If this server has been a member before, missing tables mean an outage, and the backend must not create them.
 	saved := started.Journal.Now().Fleet
-	wasMember := saved.Seen != ""
-	creator, createsStorage := backend.(interface{ ExpectRecord() })
-	if createsStorage && wasMember {
-		product := started.Identity.Product
-		if binfile.IsSet(product, "NEW_DATABASE") { // the operator allows new tables
-			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
-				"because", binfile.Variable(product, "NEW_DATABASE")+" is set")
-		} else {
-			creator.ExpectRecord() // forbids creating the tables
-		}
+	if wasMember := saved.Seen != ""; wasMember {
+		c.forbidNewTables(started.Identity.Product)
 	}
 
 	// The fence, asOld, blocks this process's writes once it has started a successor process.
@@ -81,6 +72,21 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 		Seen:         saved.Rev,
 		SeenMark:     saved.Mark,
 	}
+}
+
+// forbidNewTables keeps the fleet's backend from creating its tables, unless the operator allows that in the
+// environment. It is for a server that has been a member before, to which missing tables mean an outage.
+func (c *Config) forbidNewTables(product string) {
+	creator, createsStorage := c.Fleet.(interface{ ExpectRecord() })
+	if !createsStorage {
+		return
+	}
+	if binfile.IsSet(product, "NEW_DATABASE") {
+		c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
+			"because", binfile.Variable(product, "NEW_DATABASE")+" is set")
+		return
+	}
+	creator.ExpectRecord()
 }
 
 // A fencedFleet refuses writes to the record once this process has started its successor in a hand-over.

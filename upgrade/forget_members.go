@@ -24,31 +24,35 @@ func (o *Orchestrator) exclude(ctx context.Context, callerView decide.View, opt 
 	}
 
 	return o.record.Request(ctx, observe, func(v decide.View) (*tracking.Run, error) {
-		if v.Run.Status != tracking.Working {
-			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
-				Message: fmt.Sprintf("run %s is now %s", v.Run.ID, v.Run.Status), Remedy: "look at its status"}
-		}
-
-		// Reduce the request to what is new: members that are not excluded yet, and an outage that is not allowed yet.
-		alreadyExcluded := func(id string) bool { return slices.Contains(v.Run.Forgotten, id) }
-		ids := slices.DeleteFunc(slices.Clone(opt.Forget), alreadyExcluded)
-		allowOutage := opt.AllowOutage && !v.Run.Rules.AllowOutage
-		if len(ids) == 0 && !allowOutage {
-			return nil, nil
-		}
-		if err := v.CheckExcludableInRun(ids); err != nil {
-			return nil, err
-		}
-
-		// A member in its turn might still restart, so the run fails instead.
-		if failed, inTurn := v.EndTurns(ids, opt.By); inTurn {
-			return &failed, nil
-		}
-
-		// Exclude the members in two places: in the run, which is only for display, and in the stored plan, which
-		// leaders of every library version obey.
-		next := v.ExcludeMembers(ids, allowOutage, opt.By)
-		err := o.record.ExcludeInPlan(ctx, v.Run.ID, ids, allowOutage)
-		return &next, err
+		return o.attemptExclude(ctx, v, opt)
 	})
+}
+
+// attemptExclude returns the run in v without the members in opt.Forget, or nil if there is nothing to write. It also
+// excludes them in the stored plan, which leaders of every library version obey. The run's list is only for display.
+func (o *Orchestrator) attemptExclude(ctx context.Context, v decide.View, opt RetryOptions) (*tracking.Run, error) {
+	if v.Run.Status != tracking.Working {
+		return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
+			Message: fmt.Sprintf("run %s is now %s", v.Run.ID, v.Run.Status), Remedy: "look at its status"}
+	}
+
+	// Reduce the request to what is new: members that are not excluded yet, and an outage that is not allowed yet.
+	alreadyExcluded := func(id string) bool { return slices.Contains(v.Run.Forgotten, id) }
+	ids := slices.DeleteFunc(slices.Clone(opt.Forget), alreadyExcluded)
+	allowOutage := opt.AllowOutage && !v.Run.Rules.AllowOutage
+	if len(ids) == 0 && !allowOutage {
+		return nil, nil
+	}
+	if err := v.CheckExcludableInRun(ids); err != nil {
+		return nil, err
+	}
+
+	// A member in its turn might still restart, so the run fails instead.
+	if failed, inTurn := v.EndTurns(ids, opt.By); inTurn {
+		return &failed, nil
+	}
+
+	next := v.ExcludeMembers(ids, allowOutage, opt.By)
+	err := o.record.ExcludeInPlan(ctx, v.Run.ID, ids, allowOutage)
+	return &next, err
 }

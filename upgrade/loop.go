@@ -55,17 +55,10 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	loopCtx, stopLoop := context.WithCancel(record.ForLoop(ctx))
 	monitorCtx, stopMonitors := context.WithCancel(loopCtx)
 	defer stopMonitors()
-	go func() {
-		select {
-		case <-o.shutdown.Requested():
-			stopLoop()
-		case <-o.asOld.Retired():
-			// This process's heartbeats would hide a crash of its successor.
-			stopMonitors()
-			leaveFleet()
-		case <-loopCtx.Done():
-		}
-	}()
+	go o.stopWhenReplaced(loopCtx, stopLoop, func() {
+		stopMonitors()
+		leaveFleet() // this process's heartbeats would hide a crash of its successor
+	})
 
 	awaitMonitors := o.startMonitors(monitorCtx)
 	defer awaitMonitors()
@@ -74,6 +67,18 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	o.integrity.AwaitRecovery(loopCtx)
 	err := o.loop(loopCtx)
 	return o.finishRun(ctx, err)
+}
+
+// stopWhenReplaced waits until another binary is to replace this process, or ctx is done. It then calls onRollback for
+// an automatic rollback, or onHandOver for a hand-over.
+func (o *Orchestrator) stopWhenReplaced(ctx context.Context, onRollback, onHandOver func()) {
+	select {
+	case <-o.shutdown.Requested():
+		onRollback()
+	case <-o.asOld.Retired():
+		onHandOver()
+	case <-ctx.Done():
+	}
 }
 
 // finishRun shuts the engine down after the loop has returned loopErr, and returns the result of Run.
@@ -184,10 +189,7 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 	failures := 0 // since the last successful step
 
 	for ctx.Err() == nil {
-		// A new binary serves its waiting clients before it reads the record.
-		if o.started.UpgradedFrom != "" && reader.Cold() {
-			_ = o.health.ReadyWithin(ctx, startupGrace)
-		}
+		o.serveWaitingClientsFirst(ctx, reader)
 		o.trial.WatchBake(ctx)
 		o.bake.Wake()
 
@@ -219,6 +221,14 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		failures++
 	}
 	return nil
+}
+
+// serveWaitingClientsFirst delays a new binary's first read of the record until the server is ready, for at most
+// startupGrace. Its waiting clients are thus served first.
+func (o *Orchestrator) serveWaitingClientsFirst(ctx context.Context, reader *record.Reader) {
+	if o.started.UpgradedFrom != "" && reader.Cold() {
+		_ = o.health.ReadyWithin(ctx, startupGrace)
+	}
 }
 
 // backOffAfterStep logs that a step has failed with err, and waits until it may be retried. earlier is the number of
@@ -276,9 +286,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 		return 0, o.readFailed(ctx, err)
 	}
 
-	// Reread the run at the next step: a trial's clock runs only while the record is readable, and a stalled replica
-	// reports no changes.
-	if view.Local.Trial != nil || view.Local.Standing.Stalled || view.PollsRestart() {
+	if mustRereadRun(&view) {
 		reader.InvalidateRun()
 	}
 
@@ -293,16 +301,28 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	}
 
 	// Act.
-	err = o.do(ctx, &view, next)
+	return noWait, o.doAndCoordinate(ctx, &view, next)
+}
 
-	// A local failure must not keep the leader from coordinating: time limits and cancellations must still take effect.
-	if failedLocally(ctx, next, err) {
-		coordination := view.Coordinate()
-		if coordination.Do == decide.ActSwap { // this member leads, and has a change to write to the record
-			err = errors.Join(err, o.do(ctx, &view, coordination))
-		}
+// mustRereadRun reports whether the next step must read the run from the store, even if no change is reported. A
+// trial's clock runs only while the record is readable, and a stalled replica reports no changes.
+func mustRereadRun(v *decide.View) bool {
+	return v.Local.Trial != nil || v.Local.Standing.Stalled || v.PollsRestart()
+}
+
+// doAndCoordinate performs the step next. If that fails on this machine, a leader still writes its pending change to
+// the record, because time limits and cancellations must take effect regardless.
+func (o *Orchestrator) doAndCoordinate(ctx context.Context, v *decide.View, next decide.Step) error {
+	err := o.do(ctx, v, next)
+	if !failedLocally(ctx, next, err) {
+		return err
 	}
-	return noWait, err
+
+	coordination := v.Coordinate()
+	if coordination.Do != decide.ActSwap { // this member does not lead, or has nothing to write
+		return err
+	}
+	return errors.Join(err, o.do(ctx, v, coordination))
 }
 
 // failedLocally reports whether err, the result of step, is a failure on this machine that leaves the loop able to
@@ -339,10 +359,7 @@ func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (ev
 	eventsDue = o.events.Observe(ctx, v)
 	o.staging.CancelObsolete(&v.Run)
 
-	// RecordRead releases the old process of a hand-over if the binary is not on trial. Skip the call while the old
-	// process must stand by, because the new process of a rolling restart has not stayed ready long enough.
-	keepOldProcess := restartUnproven && !v.Local.OnTrial
-	if !keepOldProcess {
+	if !oldProcessMustStandBy(v, restartUnproven) {
 		o.trial.RecordRead()
 	}
 
@@ -359,6 +376,13 @@ func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (ev
 	o.progress.Observe(ctx, v)
 	v.Local.Standing = o.standing()
 	return eventsDue, nil
+}
+
+// oldProcessMustStandBy reports whether the loop must skip trial.RecordRead, which releases the old process of a
+// hand-over unless the binary is on trial. restartUnproven means that the new process of a rolling restart has not
+// stayed ready long enough, so the old one is still needed.
+func oldProcessMustStandBy(v *decide.View, restartUnproven bool) bool {
+	return restartUnproven && !v.Local.OnTrial
 }
 
 // do dispatches the step s, which was chosen from v, to the component that performs it.

@@ -59,9 +59,7 @@ func changesServer(v *decide.View, step decide.Step) bool {
 func (o *Orchestrator) askApplication(ctx context.Context, v *decide.View, step decide.Step) decide.Step {
 	preparesOrDrains := changesServer(v, step)
 
-	// A server that is not ready gets no new binary, unless the run waives readiness or the binary is outdated.
-	mustBeReady := preparesOrDrains && !health.Waives(v.Run) && v.Outdated() == ""
-	if mustBeReady {
+	if preparesOrDrains && needsReadyServer(v) {
 		if err := o.health.Ready(ctx); err != nil {
 			v.Local.NotReadyReason = err.Error()
 			step = decide.Next(*v)
@@ -76,6 +74,12 @@ func (o *Orchestrator) askApplication(ctx context.Context, v *decide.View, step 
 		}
 	}
 	return step
+}
+
+// needsReadyServer reports whether this member gets a new binary only while it is ready. That is so unless the run
+// waives readiness, or the running binary is outdated.
+func needsReadyServer(v *decide.View) bool {
+	return !health.Waives(v.Run) && v.Outdated() == ""
 }
 
 // askMembers queries the other members on which step relies, and adds their responses to v. It returns the step to take

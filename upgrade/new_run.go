@@ -49,14 +49,7 @@ func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release arc
 // markStarted puts run into the Working state, and records who has started it and how. probedVersion is the version
 // that this member's checks have found.
 func markStarted(v *decide.View, run *tracking.Run, request *decide.Launch, plan *tracking.Plan, probedVersion string) {
-	// The operator who staged the archive need not repeat the reason.
-	note := request.Note
-	stagedNote := run.Note()
-	sameOperator := run.By == request.By && stagedNote.LocalUser == note.LocalUser
-	if sameOperator && note.Reason == "" {
-		note.Reason = stagedNote.Reason
-	}
-	run.SetNote(tracking.RunNote{Of: run.ID, By: request.By, Note: note})
+	run.SetNote(tracking.RunNote{Of: run.ID, By: request.By, Note: noteForStart(run, request)})
 
 	run.Status = tracking.Working
 	run.Started = v.Now
@@ -76,6 +69,18 @@ func markStarted(v *decide.View, run *tracking.Run, request *decide.Launch, plan
 	for _, text := range v.Staying(run) {
 		run.Add(v.Now, "", "run.note", text)
 	}
+}
+
+// noteForStart returns the note of the request that starts run. The operator who staged the archive need not repeat the
+// reason.
+func noteForStart(run *tracking.Run, request *decide.Launch) tracking.Note {
+	note := request.Note
+	stagedNote := run.Note()
+	sameOperator := run.By == request.By && stagedNote.LocalUser == note.LocalUser
+	if sameOperator && note.Reason == "" {
+		note.Reason = stagedNote.Reason
+	}
+	return note
 }
 
 // newRun returns the initial value of the requested upgrade, retry or rollback, and the verified release to install. A

@@ -19,16 +19,10 @@ import (
 func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 	return o.setDesired(ctx, func(v decide.View, run *tracking.Run) bool {
 		if run.Wish == tracking.Pause {
-			// The run is already paused. The operator's pause replaces only a pause that can end automatically.
-			automatic := run.PausedBy == decide.ByAnalysis || run.PausedBy == decide.ByPolicy
-			if !automatic {
-				return false
+			if !pauseEndsAutomatically(run) {
+				return false // an operator has already paused the run
 			}
-			if run.PausedBy == decide.ByAnalysis {
-				// The pause no longer belongs to the alarm: it outlasts the alarm, and resuming does not overrule the
-				// alarm.
-				run.Analysis.Held = false
-			}
+			detachPauseFromAlarm(run)
 		}
 
 		run.Wish = tracking.Pause
@@ -38,16 +32,34 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 			run.Waiting = nil // it would go stale during the pause
 		}
 
-		text := "paused" + decide.By(opt.By) + "; no further member is started"
-		switch {
-		case len(run.Turns) == 1:
-			text += fmt.Sprintf(", %s is in flight and will be completed", run.Turns[0].Member)
-		case len(run.Turns) > 1:
-			text += fmt.Sprintf(", %d are in flight and will be completed", len(run.Turns))
-		}
-		run.Add(v.Now, "", "run.paused", text)
+		run.Add(v.Now, "", "run.paused", pausedLine(run, opt.By))
 		return true
 	})
+}
+
+// pauseEndsAutomatically reports whether canary analysis or the update policy has paused run, rather than an operator.
+func pauseEndsAutomatically(run *tracking.Run) bool {
+	return run.PausedBy == decide.ByAnalysis || run.PausedBy == decide.ByPolicy
+}
+
+// detachPauseFromAlarm makes a pause by canary analysis independent of its alarm: the pause then outlasts the alarm,
+// and resuming does not overrule the alarm.
+func detachPauseFromAlarm(run *tracking.Run) {
+	if run.PausedBy == decide.ByAnalysis {
+		run.Analysis.Held = false
+	}
+}
+
+// pausedLine returns the text for the event log when an operator pauses run.
+func pausedLine(run *tracking.Run, operator string) string {
+	text := "paused" + decide.By(operator) + "; no further member is started"
+	switch {
+	case len(run.Turns) == 1:
+		text += fmt.Sprintf(", %s is in flight and will be completed", run.Turns[0].Member)
+	case len(run.Turns) > 1:
+		text += fmt.Sprintf(", %d are in flight and will be completed", len(run.Turns))
+	}
+	return text
 }
 
 // Resume continues a paused upgrade or rollback. Resuming a run that is not paused succeeds. Resume also overrides
@@ -159,24 +171,8 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 		run := v.Draft()
 		run.Waiting = v.Run.Waiting
 
-		// A rollback may be in progress beside a drain, and can then be paused.
-		besideDrain := run.Status == tracking.Working && v.Holder() != ""
-		switch {
-		case run.Restart.InProgress() && !besideDrain:
-			return nil, &Refusal{Kind: Conflict, Reason: reasons.RestartInProgress,
-				Message: "a " + situation.RestartName(run.Restart) + " is in progress, and cannot be paused or resumed",
-				Remedy:  "wait, or cancel it"}
-		case run.Status == tracking.None:
-			return nil, nothingStaged("stage an archive and start it")
-		case run.Status != tracking.Working:
-			return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
-				Message: fmt.Sprintf("run %s is %s; only a run in progress can be paused or resumed",
-					run.ID, run.Status),
-				Remedy: "look at its status"}
-		case run.Wish == tracking.Cancel:
-			refusal := refuseCancelling(&run)
-			refusal.Remedy = "wait until it has ended"
-			return nil, refusal
+		if err := requirePausable(&v, &run); err != nil {
+			return nil, err
 		}
 
 		changed := edit(v, &run)
@@ -185,4 +181,28 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 		}
 		return &run, nil
 	})
+}
+
+// requirePausable returns a refusal unless run, a draft of the run in v, can be paused or resumed.
+func requirePausable(v *decide.View, run *tracking.Run) error {
+	// A rollback may be in progress beside a drain, and can then be paused.
+	besideDrain := run.Status == tracking.Working && v.Holder() != ""
+	switch {
+	case run.Restart.InProgress() && !besideDrain:
+		return &Refusal{Kind: Conflict, Reason: reasons.RestartInProgress,
+			Message: "a " + situation.RestartName(run.Restart) + " is in progress, and cannot be paused or resumed",
+			Remedy:  "wait, or cancel it"}
+	case run.Status == tracking.None:
+		return nothingStaged("stage an archive and start it")
+	case run.Status != tracking.Working:
+		return &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
+			Message: fmt.Sprintf("run %s is %s; only a run in progress can be paused or resumed",
+				run.ID, run.Status),
+			Remedy: "look at its status"}
+	case run.Wish == tracking.Cancel:
+		refusal := refuseCancelling(run)
+		refusal.Remedy = "wait until it has ended"
+		return refusal
+	}
+	return nil
 }

@@ -130,22 +130,34 @@ func (p *planner) listSteps() {
 		if memberReport.Last != nil {
 			step.Last = memberReport.Last.Took
 		}
-
-		upToDate := step.Now != "" && step.Now == step.Then
-		switch {
-		case upToDate:
-			step.Because = "already runs this version: nothing to do"
-		case p.view.Fleet && !m.Healthy:
-			step.Because = "does not answer: skipped unless it is back in time"
-		case p.skipped[member.ID]:
-			step.Because = "fails its checks: skipped"
+		if why := p.whyNoTurn(&step, m.Healthy); why != "" {
+			step.Because = why
 		}
 
 		p.report.Steps = append(p.report.Steps, step)
-		if !upToDate && !p.skipped[member.ID] {
+		if !changesNoBinary(&step) && !p.skipped[member.ID] {
 			p.pending = append(p.pending, step)
 		}
 	}
+}
+
+// whyNoTurn explains why the member of step may get no turn, or returns "" if it gets one.
+func (p *planner) whyNoTurn(step *PlanStep, healthy bool) string {
+	switch {
+	case changesNoBinary(step):
+		return "already runs this version: nothing to do"
+	case p.view.Fleet && !healthy:
+		return "does not answer: skipped unless it is back in time"
+	case p.skipped[step.Member]:
+		return "fails its checks: skipped"
+	}
+	return ""
+}
+
+// changesNoBinary reports whether the member of step is known to run the target binary already. Now and Then are the
+// digests before and after the step, or "" if unknown.
+func changesNoBinary(step *PlanStep) bool {
+	return step.Now != "" && step.Now == step.Then
 }
 
 // describeRestarts sets the report's Cost, which says how the restarts affect clients. It also completes WayBack, which
@@ -174,14 +186,19 @@ func (p *planner) describeRestarts(ctx context.Context) {
 		}
 	}
 
-	// In a fleet, warn of binaries whose older library version limits a rollback.
 	if p.view.Fleet {
-		limitedRelease := "" // the new release's version, if it is such a binary too
-		if p.releaseLacks(ctx, features.FleetRollback) {
-			limitedRelease = report.To
-		}
-		report.WayBack += p.view.OlderLibraryWarning(limitedRelease)
+		report.WayBack += p.fleetRollbackWarning(ctx)
 	}
+}
+
+// fleetRollbackWarning returns a warning about the binaries whose older library version limits a rollback in a fleet.
+// The new release may be one of them.
+func (p *planner) fleetRollbackWarning(ctx context.Context) string {
+	limitedRelease := ""
+	if p.releaseLacks(ctx, features.FleetRollback) {
+		limitedRelease = p.report.To
+	}
+	return p.view.OlderLibraryWarning(limitedRelease)
 }
 
 // describeClusterTrials returns the sentences about the trials that only a cluster has, such as that of its new leader.

@@ -42,7 +42,13 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 		return err
 	}
 
-	// This binary is on trial, so roll it back at once if it cannot start.
+	return s.withdrawForData(err)
+}
+
+// withdrawForData rolls this binary on trial back at once, if err from preparing the data means that it cannot start.
+// It returns err, together with any error of that rollback.
+func (s *Started) withdrawForData(err error) error {
+	guard := s.ensureGuard()
 	const excused, notExcused = true, false
 	switch {
 	case errors.Is(err, datafiles.ErrNoCopy):

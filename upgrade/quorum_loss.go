@@ -143,17 +143,7 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 
 	everListed := false // the membership has responded at least once
 	for {
-		// Ask the members and the membership concurrently.
-		var newReports map[cluster.MemberID]PeerReport
-		var asking sync.WaitGroup
-		asking.Go(func() { newReports = o.peers.Answering(ctx, roll.members) })
-		listedMembers, err := o.c.Cluster.Members(ctx)
-		asking.Wait()
-
-		maps.Copy(roll.reports, newReports)
-		for id := range newReports {
-			roll.answered[id] = true
-		}
+		listedMembers, err := o.askMembersAndMembership(ctx, &roll)
 
 		if err == nil {
 			everListed = true
@@ -170,6 +160,22 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 			return roll
 		}
 	}
+}
+
+// askMembersAndMembership asks the members in roll for their reports, and adds their answers to roll. Concurrently, it
+// asks the membership for its list of members, which it returns.
+func (o *Orchestrator) askMembersAndMembership(ctx context.Context, roll *rollCall) ([]cluster.Member, error) {
+	var newReports map[cluster.MemberID]PeerReport
+	var asking sync.WaitGroup
+	asking.Go(func() { newReports = o.peers.Answering(ctx, roll.members) })
+	listedMembers, err := o.c.Cluster.Members(ctx)
+	asking.Wait()
+
+	maps.Copy(roll.reports, newReports)
+	for id := range newReports {
+		roll.answered[id] = true
+	}
+	return listedMembers, err
 }
 
 // cannotJudge reports whether nothing can be known about one of the voters in members. A membership that reports even

@@ -25,18 +25,22 @@ func (l *launcher) chooseRollbackMembers(ctx context.Context, v decide.View,
 	// Leave out the member whose absence a drain has reserved.
 	v, request, blockedByDrain := v.LeaveOutHolder(request)
 	if blockedByDrain != nil {
-		// The rollback cannot do without that member. Refuse it, but hold back the next drain, so that the operator can
-		// repeat the request first.
-		if err := l.o.rolling.MakeWay(ctx, request.By); err != nil {
-			return v, request, err
-		}
-		return v, request, blockedByDrain
+		return v, request, l.refuseForDrain(ctx, request.By, blockedByDrain)
 	}
 
 	if err := v.Startable(request); err != nil {
 		return v, request, l.retryIfUnseen(ctx, &v, unseen, err)
 	}
 	return v, request, nil
+}
+
+// refuseForDrain returns refusal for a rollback that cannot do without a drained member. It first holds back the next
+// drain, so that the operator can repeat the request before that begins.
+func (l *launcher) refuseForDrain(ctx context.Context, operator string, refusal error) error {
+	if err := l.o.rolling.MakeWay(ctx, operator); err != nil {
+		return err
+	}
+	return refusal
 }
 
 // withoutHealthy returns a copy of ids without the members that are healthy in v.

@@ -209,12 +209,8 @@ func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 		Archive: tracking.Archive{Product: o.started.Identity.Product, Version: targetVersion},
 	}
 
-	// Normally the recorded run has installed the undone version, so the rollback undoes that run. A failed attempt to
-	// install the same version again does not count.
-	recorded := &v.Run
-	failedReinstall := undoneVersion == targetVersion && recorded.Reason != ""
-	if !recorded.Started.IsZero() && v.RunVersion() == undoneVersion && !failedReinstall {
-		run.RollbackOf = recorded.Chain()
+	if recordedRunInstalled(v, undoneVersion, targetVersion) {
+		run.RollbackOf = v.Run.Chain()
 		return run
 	}
 
@@ -224,4 +220,11 @@ func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 		run.RollbackOf = installed.Run
 	}
 	return run
+}
+
+// recordedRunInstalled reports whether the run in v has installed undoneVersion, which a rollback to targetVersion
+// replaces. That is the normal case. A failed attempt to install the same version again does not count.
+func recordedRunInstalled(v *decide.View, undoneVersion, targetVersion string) bool {
+	failedReinstall := undoneVersion == targetVersion && v.Run.Reason != ""
+	return !v.Run.Started.IsZero() && v.RunVersion() == undoneVersion && !failedReinstall
 }

@@ -99,14 +99,8 @@ func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d a
 		return v.Restarting()
 	}
 
-	// An upgrade in progress ends before it is replaced, so that the history has its result.
 	if v.Replaceable() && string(d) != run.Archive.Digest {
-		abandoned := v.Abandon(opt.By, "no member is serving, and another release replaces this one")
-		err := o.record.Swap(ctx, *v, abandoned)
-		if err != nil && !errors.Is(err, tracking.ErrConflict) {
-			return record.Unavailable(err)
-		}
-		return record.ErrRetry
+		return o.abandonForUpload(ctx, v, opt.By)
 	}
 
 	cancelling := run.Status == tracking.Working && run.Wish == tracking.Cancel
@@ -119,4 +113,15 @@ func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d a
 			Remedy:  "start it, or unstage it first"}
 	}
 	return nil
+}
+
+// abandonForUpload ends the upgrade in v before an upload replaces it, so that the history has its result. It returns
+// record.ErrRetry on success and after a write conflict, because the record has changed either way.
+func (o *Orchestrator) abandonForUpload(ctx context.Context, v *decide.View, operator string) error {
+	abandoned := v.Abandon(operator, "no member is serving, and another release replaces this one")
+	err := o.record.Swap(ctx, *v, abandoned)
+	if err != nil && !errors.Is(err, tracking.ErrConflict) {
+		return record.Unavailable(err)
+	}
+	return record.ErrRetry
 }

@@ -146,11 +146,7 @@ func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request d
 
 	// Cancel a rolling restart, or a drain that has not reserved the absence of a member yet.
 	if v.Run.Restart.InProgress() && v.Holder() == "" {
-		err := l.o.rolling.Preempt(ctx, request.By) // on success, this is record.ErrRetry
-
-		// A member may just have restarted, so give the membership time again to notice it.
-		l.unseenDeadline = time.Now().Add(peer.UnseenFor)
-		return nil, err
+		return nil, l.preemptRestart(ctx, request.By)
 	}
 
 	// Unlike a repeated request, a new rollback needs the answers of the members.
@@ -169,6 +165,14 @@ func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request d
 	v.NoteTrouble(&run, l.o.alarms(&v, reports))
 	l.noteNewRun(&v, run.ID, request.Forget)
 	return &run, nil
+}
+
+// preemptRestart cancels the rolling restart or drain in progress, and returns record.ErrRetry on success. A member may
+// just have restarted, so the membership gets time again to notice that member.
+func (l *launcher) preemptRestart(ctx context.Context, by string) error {
+	err := l.o.rolling.Preempt(ctx, by)
+	l.unseenDeadline = time.Now().Add(peer.UnseenFor)
+	return err
 }
 
 // noteNewRun records, as the result of an attempt in the state v, the ID of the run to write and the members to nudge

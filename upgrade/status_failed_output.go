@@ -16,14 +16,7 @@ const maxOutputs = 3
 // one that failed the run. members must be in the order of v.Members.
 func (o *Orchestrator) addOutputs(ctx context.Context, v *decide.View, members []StatusMember,
 	peerReports map[string]PeerReport) {
-	var failed []cluster.Member
-	for i, m := range members {
-		if m.ID == v.Run.FailedMember {
-			failed = slices.Insert(failed, 0, v.Members[i])
-		} else if m.State == string(tracking.TurnFailed) {
-			failed = append(failed, v.Members[i])
-		}
-	}
+	failed := failedMembersInOrder(v, members)
 	if len(failed) == 0 || v.Run.Status == tracking.None {
 		return
 	}
@@ -40,4 +33,18 @@ func (o *Orchestrator) addOutputs(ctx context.Context, v *decide.View, members [
 	for i := range members {
 		members[i].Output = slices.Clone(outputs[members[i].ID])
 	}
+}
+
+// failedMembersInOrder returns the members that have failed, beginning with the one that failed the run. statuses must
+// be in the order of v.Members.
+func failedMembersInOrder(v *decide.View, statuses []StatusMember) []cluster.Member {
+	var failed []cluster.Member
+	for i, status := range statuses {
+		if status.ID == v.Run.FailedMember {
+			failed = slices.Insert(failed, 0, v.Members[i])
+		} else if status.State == string(tracking.TurnFailed) {
+			failed = append(failed, v.Members[i])
+		}
+	}
+	return failed
 }

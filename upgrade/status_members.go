@@ -37,17 +37,7 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 		member.Silent = "it is shutting down"
 	}
 
-	// Outside a run, this member reads its own data and observation directly. In all other cases, they come from the
-	// polled report.
-	if member.ID == o.self && v.Run.Status != tracking.Working {
-		member.Data = o.data.Status()
-		member.Bake = o.bake.Status()
-		member.Observation = o.bake.Observation()
-	} else {
-		member.Data = report.Data
-		member.Bake = report.Bake
-		member.Observation = cmp.Or(report.Observation, member.Observation)
-	}
+	o.addDataAndObservation(v, &member, &report)
 
 	// The member serves as long as the old process of a hand-over accepts its clients.
 	member.Old = o.old.On(member.ID, v, poll.reports)
@@ -55,6 +45,20 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 		member.NotServing = ""
 	}
 	return member
+}
+
+// addDataAndObservation sets the state of member's data, bake time and observation. Outside a run, this member reads
+// its own directly. In all other cases, they come from the member's polled report.
+func (o *Orchestrator) addDataAndObservation(v *decide.View, member *StatusMember, report *PeerReport) {
+	if member.ID == o.self && v.Run.Status != tracking.Working {
+		member.Data = o.data.Status()
+		member.Bake = o.bake.Status()
+		member.Observation = o.bake.Observation()
+		return
+	}
+	member.Data = report.Data
+	member.Bake = report.Bake
+	member.Observation = cmp.Or(report.Observation, member.Observation)
 }
 
 // addOwnDetails adds the state of the local components to member, which describes this member in the state v.

@@ -36,20 +36,29 @@ func nextActions(v *decide.View, status *Status, duplicated []string) []string {
 	canRollBack := rollbackHasEffect && !v.ResumesRollback()
 	actions := decide.Actions(run, canCommit, canRollBack)
 
-	// Between runs, resume overrules the alarms. A damaged replica needs a repair instead.
-	overrulable := slices.ContainsFunc(status.Alarms, func(alarm api.Alarm) bool {
-		return alarm.Source != situation.AlarmDamage
-	})
-	if overrulable && run.Status != tracking.Working && len(actions) > 0 {
+	if resumeOverrules(run, status.Alarms) && len(actions) > 0 {
 		actions = decide.Union([]string{"resume"}, actions)
 	}
+	return withoutExpiredStarts(v, actions)
+}
 
-	// An expired archive would be refused.
-	expired := !run.Archive.Expires.IsZero() && !v.Now.Before(run.Archive.Expires)
-	if expired {
-		actions = slices.DeleteFunc(actions, func(verb string) bool { return verb == "start" || verb == "retry" })
+// resumeOverrules reports whether the command resume would overrule one of alarms. It does so only between runs, and
+// never for a damaged replica, which needs a repair instead.
+func resumeOverrules(run *tracking.Run, alarms []api.Alarm) bool {
+	overrulable := slices.ContainsFunc(alarms, func(alarm api.Alarm) bool {
+		return alarm.Source != situation.AlarmDamage
+	})
+	return overrulable && run.Status != tracking.Working
+}
+
+// withoutExpiredStarts removes start and retry from actions if the archive in v has expired, since they would be
+// refused.
+func withoutExpiredStarts(v *decide.View, actions []string) []string {
+	expires := v.Run.Archive.Expires
+	if expires.IsZero() || v.Now.Before(expires) {
+		return actions
 	}
-	return actions
+	return slices.DeleteFunc(actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 }
 
 // commitApplies reports whether a commit would delete a previous binary, and neither the fleet's state nor an old

@@ -120,24 +120,29 @@ func (o *Orchestrator) staleStatus(found *outage, refusal *Refusal, since time.T
 	}
 
 	for _, m := range v.Members {
-		member := v.StatusMember(m)
-		member.Silent = o.peers.WhyUnreachable(m)
-		member.Expected = ""
-
-		// The state of another member is known only if the run itself shows its turn or its failure.
-		shownByRun := run.Turn(member.ID) != nil || member.State == string(tracking.TurnFailed)
-		if run.ID != "" && member.ID != o.self && !shownByRun {
-			member.State = stateUnknown
-			member.Reason = nil
-			member.Message = nil
-		}
-
+		member := o.staleMember(&v, m)
 		s.Members = append(s.Members, member)
 		if member.Version != "" {
 			s.Versions[member.Version]++
 		}
 	}
 	return s
+}
+
+// staleMember describes m during an outage. The state of another member is then known only if the run itself shows its
+// turn or its failure.
+func (o *Orchestrator) staleMember(v *decide.View, m cluster.Member) StatusMember {
+	member := v.StatusMember(m)
+	member.Silent = o.peers.WhyUnreachable(m)
+	member.Expected = ""
+
+	shownByRun := v.Run.Turn(member.ID) != nil || member.State == string(tracking.TurnFailed)
+	if v.Run.ID != "" && member.ID != o.self && !shownByRun {
+		member.State = stateUnknown
+		member.Reason = nil
+		member.Message = nil
+	}
+	return member
 }
 
 // staleView combines the last read of the record with the answers that the members gave during an outage. In a fleet
@@ -165,12 +170,18 @@ func (o *Orchestrator) staleView(found *outage) decide.View {
 		v.Members = []cluster.Member{{ID: cluster.MemberID(o.self), Voter: true, Healthy: true}}
 	}
 
+	applyOutageToMembers(&v, found)
+	return v
+}
+
+// applyOutageToMembers corrects the members in v for an outage, during which no leader is known. Outside a fleet,
+// exactly the members that have answered are healthy.
+func applyOutageToMembers(v *decide.View, found *outage) {
 	for i := range v.Members {
 		m := &v.Members[i]
 		m.Leader = false
-		if !v.Fleet { // in a cluster, exactly the members that have answered are healthy
+		if !v.Fleet {
 			m.Healthy = found.roll.answered[m.ID]
 		}
 	}
-	return v
 }

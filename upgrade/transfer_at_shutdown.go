@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -55,10 +56,7 @@ func (o *Orchestrator) leave(ctx context.Context) {
 		return
 	}
 
-	v := decide.View{Self: o.self, Members: members, Run: o.snapshot.Load().Run, Fleet: o.fleet != nil}
-	if v.Fleet {
-		_, v.MinAvailable = o.fleet.NotServing()
-	}
+	v := o.viewAtShutdown(members)
 
 	// Find out which voters are up. A leader also asks for their progress, to choose its successor.
 	replies := o.peers.Question(asking, peer.Voters(members), peer.Question{Progress: v.Leads()})
@@ -74,6 +72,15 @@ func (o *Orchestrator) leave(ctx context.Context) {
 	if v.Leads() && !v.Fleet { // a fleet's backend passes leadership on when the member leaves
 		o.successor.Resign(ctx, members, replies)
 	}
+}
+
+// viewAtShutdown returns a view of members and the cached run. It does not read the record, which may take too long.
+func (o *Orchestrator) viewAtShutdown(members []cluster.Member) decide.View {
+	v := decide.View{Self: o.self, Members: members, Run: o.snapshot.Load().Run, Fleet: o.fleet != nil}
+	if v.Fleet {
+		_, v.MinAvailable = o.fleet.NotServing()
+	}
+	return v
 }
 
 // leavesCluster reports whether the end of this process takes the member out of its cluster. It does not if the library

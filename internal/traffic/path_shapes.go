@@ -80,34 +80,42 @@ func endpointOf(pattern, path string) string {
 	if start < 0 || strings.HasSuffix(pattern, "/") {
 		return ""
 	}
-	// The route's name must fit, even with the longest method, and after each ":id" has grown by one byte to "{id}".
-	nameLength := len("OPTIONS ") + len(pattern[start:]) + strings.Count(pattern, "/:")
-	if nameLength > maxName {
+	if longestRouteName(pattern[start:]) > maxName {
 		return ""
 	}
 
-	// Cut one segment at a time from the pattern and from path, until both are used up.
 	endpoint := strings.TrimSuffix(pattern[start:], "{$}")
-	for patternLeft := endpoint; patternLeft != "" || path != ""; {
-		isFirst := patternLeft == endpoint
+	hasMethod := strings.Contains(pattern[:start], " ")
+	if !matchesAsEndpoint(endpoint, path, hasMethod) {
+		return ""
+	}
+	return endpoint
+}
+
+// longestRouteName returns the greatest length that the name of a route for patternPath can have: with the longest
+// method, and after each ":id" has grown by one byte to "{id}".
+func longestRouteName(patternPath string) int {
+	return len("OPTIONS ") + len(patternPath) + strings.Count(patternPath, "/:")
+}
+
+// matchesAsEndpoint reports whether patternPath matches path, segment by segment. A wildcard for the rest of the path
+// counts only after the first segment, where it is no catch-all, and only if the router's pattern has an HTTP method,
+// without which it may lead to another router.
+func matchesAsEndpoint(patternPath, path string, hasMethod bool) bool {
+	for patternLeft := patternPath; patternLeft != "" || path != ""; {
+		isFirst := patternLeft == patternPath
 		var patternSegment, pathSegment string
 		patternSegment, patternLeft = cutSegment(patternLeft)
 		pathSegment, path = cutSegment(path)
 
-		// A wildcard for the rest of the path is a catch-all if it is the first segment. In a pattern without a
-		// method, it may lead to another router.
 		if matchesRest(patternSegment) {
-			hasMethod := strings.Contains(pattern[:start], " ")
-			if isFirst || !hasMethod {
-				return ""
-			}
-			return endpoint
+			return !isFirst && hasMethod
 		}
 		if strings.HasPrefix(patternSegment, "*") || !segmentMatches(patternSegment, pathSegment) {
-			return ""
+			return false
 		}
 	}
-	return endpoint
+	return true
 }
 
 // segmentMatches reports whether the segment want of a router's pattern matches the segment got of a path.
@@ -142,24 +150,42 @@ func appendShape(name []byte, routeTree *node, path string, rpc bool) []byte {
 	for i := 0; path != ""; i++ {
 		var segment string
 		segment, path = cutSegment(path)
-		isLast := path == ""
-		switch {
-		case rpc && strings.Count(path, "/") < 2 && isIdentifier(segment):
-			// The last two segments of an RPC are the service and the method, which stay as they are.
-		case routeTree.child(segment) == nil && routeTree.child(Variable) != nil:
-			segment = Variable // an existing route has a variable here, and none has this exact segment
-		case isID(segment, isLast) && !isLongName(segment):
-			segment = idSegment
+		staysAsIs := rpc && namesServiceOrMethod(segment, path)
+		if !staysAsIs {
+			segment = routeTree.generalize(segment, path)
 		}
 
-		// Cut off the tail if there are too many segments, or if name would lack the space for such an ending.
-		if i == maxSegments || len(name)+len(segment) > maxName-len("/:id/...") {
+		if i == maxSegments || !fitsWithEnding(name, segment) {
 			return append(name, "/"+restSegment...)
 		}
 		name = append(append(name, '/'), segment...)
 		routeTree = routeTree.child(segment) // nil once no existing route continues this way
 	}
 	return name
+}
+
+// namesServiceOrMethod reports whether segment is the service or the method of an RPC. Those are the last two segments
+// of its path. pathAfter is the part of the path that follows segment.
+func namesServiceOrMethod(segment, pathAfter string) bool {
+	return strings.Count(pathAfter, "/") < 2 && isIdentifier(segment)
+}
+
+// generalize returns what stands for segment in the name of a route below n, which may be nil: a variable, an ID, or
+// segment itself. pathAfter is the part of the path that follows segment.
+func (n *node) generalize(segment, pathAfter string) string {
+	if n.child(segment) == nil && n.child(Variable) != nil {
+		return Variable // an existing route has a variable here, and none has this exact segment
+	}
+	isLast := pathAfter == ""
+	if isID(segment, isLast) && !isLongName(segment) {
+		return idSegment
+	}
+	return segment
+}
+
+// fitsWithEnding reports whether a route's name can grow by segment, and still has space to mark a tail as cut off.
+func fitsWithEnding(name []byte, segment string) bool {
+	return len(name)+len(segment) <= maxName-len("/:id/...")
 }
 
 // isID reports whether a segment is a value, such as a number, a token or an email address. So is a last segment that

@@ -75,10 +75,8 @@ func (p *pending) learn(r result, pattern string, framed bool) {
 	}
 
 	rpc := p.isRPC(framed, unrouted, endpoint != "")
-	if rpc {
-		if _, method := cutLast(endpoint, '/'); !isIdentifier(method) {
-			endpoint = "" // the pattern covers several RPC methods, so the path names the route instead
-		}
+	if rpc && !namesOneRPCMethod(endpoint) {
+		endpoint = "" // the request's path names the route instead
 	}
 
 	// Move a successful request if its endpoint or RPC method gives it a better name. Pass every unrouted request to
@@ -88,6 +86,13 @@ func (p *pending) learn(r result, pattern string, framed bool) {
 	if unrouted || refines {
 		p.move(r, ownTable, pattern, endpoint, rpc)
 	}
+}
+
+// namesOneRPCMethod reports whether endpoint, the path in a router's pattern, ends in the name of an RPC method, rather
+// than in a wildcard that covers several methods.
+func namesOneRPCMethod(endpoint string) bool {
+	_, method := cutLast(endpoint, '/')
+	return isIdentifier(method)
 }
 
 // isRPC reports whether the request should be named after its service and method. framed means that its response has
@@ -132,17 +137,21 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 			return
 		}
 
-		// Store the pattern, so that later requests with the same pattern need no move.
-		if to.pattern.Load() == nil {
-			known := pattern // a copy, so that only this branch allocates
-			to.pattern.Store(&known)
-		}
+		to.rememberPattern(pattern)
 	}
 
 	// The request was counted as begun on its former route, so transfer that count.
 	p.routes[0].begun.Add(-1)
 	to.begun.Add(1)
 	p.routes[0] = to
+}
+
+// rememberPattern stores the router's pattern for r, unless r has one. Later requests with that pattern need no move.
+func (r *route) rememberPattern(pattern string) {
+	if r.pattern.Load() == nil {
+		known := pattern // a copy, so that only this branch allocates
+		r.pattern.Store(&known)
+	}
 }
 
 // findOrCreateRoute returns the route called name in t, the Meter's own table, and creates it if it is missing. It

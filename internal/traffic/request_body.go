@@ -49,31 +49,48 @@ func (b *body) Read(p []byte) (int, error) {
 		b.observer.Moved(n, 0)
 	}
 
-	// Near its limit, a MaxBytesReader passes a shortened buffer, with space for one byte more than it allows. If this
-	// read has filled such a buffer, store the caller's address in b.filledFor, and otherwise store 0. enforceLimit
-	// later checks whether that caller is a MaxBytesReader.
+	b.noteFilledBuffer(p, n, err)
+	if abortedByClient(err) {
+		b.brokenOff.Store(true)
+	}
+	if err == io.EOF {
+		b.passOnTrailer()
+	}
+	return n, err
+}
+
+// noteFilledBuffer records whether a Read into p, with the results n and err, has filled a shortened buffer. Near its
+// limit, a MaxBytesReader passes such a buffer, with space for one byte more than it allows. b.filledFor gets the
+// address of Read's caller, or else 0, so that enforceLimit can check whether that caller is a MaxBytesReader.
+//
+// Only Read may call it, because it counts stack frames.
+func (b *body) noteFilledBuffer(p []byte, n int, err error) {
+	const framesToSkip = 3 // runtime.Callers, this method and Read
+
 	var caller [1]uintptr
 	filledShortened := n > 0 && n == len(p) && n < cap(p)
 	if filledShortened {
-		runtime.Callers(2, caller[:])
+		runtime.Callers(framesToSkip, caller[:])
 		b.ended.Store(err != nil) // whether this read has also reached the end of the body
 	}
 	if caller[0] != b.filledFor.Load() { // a load is cheaper than a needless store
 		b.filledFor.Store(caller[0])
 	}
+}
 
-	// A failure is the client's, unless the server has closed the body or the connection, or its deadline has expired.
+// abortedByClient reports whether err, from a read of the request body, is a failure of the client. It is not if the
+// server has closed the body or the connection, or if the server's deadline has expired.
+func abortedByClient(err error) bool {
 	readFailed := err != nil && err != io.EOF
-	if readFailed && !errors.Is(err, http.ErrBodyReadAfterClose) && !causedByServer(err) {
-		b.brokenOff.Store(true)
-	}
+	return readFailed && !errors.Is(err, http.ErrBodyReadAfterClose) && !causedByServer(err)
+}
 
-	// net/http adds a trailer that the client has not announced only to the original request. Pass it on to the
-	// handler's copy.
-	if err == io.EOF && b.request.Trailer == nil && b.original.Trailer != nil {
+// passOnTrailer gives the handler's copy of the request a trailer that the client has not announced. net/http adds such
+// a trailer only to the original request.
+func (b *body) passOnTrailer() {
+	if b.request.Trailer == nil && b.original.Trailer != nil {
 		b.request.Trailer = b.original.Trailer
 	}
-	return n, err
 }
 
 // enforceLimit notifies the underlying ResponseWriter if the handler's http.MaxBytesReader has exceeded its limit, so

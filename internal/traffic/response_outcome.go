@@ -158,31 +158,17 @@ func (c *call) result(age time.Duration) result {
 		return byStatus
 	}
 
-	// An RPC fails if it reaches its deadline before any message. Its first write may have noticed that, and set
-	// c.expired. Otherwise it shows only when the client gives up. An open stream gets the separate result expired.
-	if c.expired {
+	if c.expired { // the first write of an RPC has found its deadline passed
 		return expired
 	}
 	if clientLeft && c.timedOut() {
-		if c.streams() {
-			return expired
-		}
-		return failed
+		return c.resultOfTimedOutRPC()
 	}
-
 	if byStatus == failed {
-		if c.body != nil && c.body.brokenOff.Load() {
-			return rejected // the client has aborted its upload
-		}
-		return failed
+		return c.resultOfFailureStatus()
 	}
-
-	// The traffic of a hijacked connection is not visible, so only a panic counts against it.
 	if c.hijacked {
-		if !c.returned { // the handler has panicked
-			return failed
-		}
-		return byStatus
+		return c.resultOfHijacked(byStatus)
 	}
 
 	// The rest depends on whether the response was delivered. c.broken is a write error caused by the server.
@@ -196,6 +182,32 @@ func (c *call) result(age time.Duration) result {
 		return byStatus // the client's own timeout has ended the stream
 	}
 	return c.resultOfDelivered(byStatus)
+}
+
+// resultOfTimedOutRPC classifies an RPC whose client gave up at its deadline, before any message. An open stream gets
+// the separate result expired.
+func (c *call) resultOfTimedOutRPC() result {
+	if c.streams() {
+		return expired
+	}
+	return failed
+}
+
+// resultOfFailureStatus classifies a request whose status reports a failure. The server is not at fault if the client
+// has aborted its upload.
+func (c *call) resultOfFailureStatus() result {
+	if c.body != nil && c.body.brokenOff.Load() {
+		return rejected
+	}
+	return failed
+}
+
+// resultOfHijacked classifies a hijacked connection. Its traffic is not visible, so only a panic counts against it.
+func (c *call) resultOfHijacked(byStatus result) result {
+	if !c.returned { // the handler has panicked
+		return failed
+	}
+	return byStatus
 }
 
 // missedWriteDeadline reports whether the write deadline has kept the end of the response from being sent.
@@ -229,10 +241,7 @@ func (c *call) resultOfDelivered(byStatus result) result {
 		return failed // the handler has panicked
 	}
 
-	// A body must have the length that Content-Length has declared. c.declared is -1 without that header.
-	hasBody := c.method != http.MethodHead && c.status != http.StatusNotModified
-	wrongLength := c.declared >= 0 && c.written != c.declared
-	if wrongLength && hasBody && c.status != http.StatusNoContent {
+	if c.breaksContentLength() {
 		return failed
 	}
 	if byStatus != good {
@@ -248,13 +257,27 @@ func (c *call) resultOfDelivered(byStatus result) result {
 
 	// The request has succeeded. For a 2xx response that may have a body, also report whether it had one.
 	switch {
-	case !hasBody || c.status >= 300:
+	case c.omitsBody() || c.status >= 300:
 		return good
 	case c.written == 0:
 		return empty
 	default:
 		return withContent
 	}
+}
+
+// omitsBody reports whether the response only describes a body without sending it, as for HEAD and the status 304.
+func (c *call) omitsBody() bool {
+	return c.method == http.MethodHead || c.status == http.StatusNotModified
+}
+
+// breaksContentLength reports whether the body has another length than Content-Length has declared. It returns false
+// without that header, and for a response that must have no body.
+func (c *call) breaksContentLength() bool {
+	if c.omitsBody() || c.status == http.StatusNoContent {
+		return false
+	}
+	return c.declared >= 0 && c.written != c.declared
 }
 
 // firstValue is like h.Get, but faster, because key must be canonical.

@@ -213,30 +213,42 @@ func (r *route) takeStreams(counts *Counts) {
 	finished := r.finished.Swap(0)
 	begun, logLatency := r.streams.take()
 
-	// r.distrust counts down the seconds until the last abort is forgotten.
+	r.updateDistrust(aborted)
+	r.withholdStreams(begun, aborted, logLatency)
+
+	// A lasting stream or a completed response proves that the route works.
+	open, hasLastingStream := r.ageCohorts()
+	hasCompletedResponse := finished+counts.Good > 0
+	if r.distrust == 0 || hasLastingStream || hasCompletedResponse {
+		r.releaseWithheld(counts)
+		counts.Open = open
+	}
+}
+
+// updateDistrust counts down r.distrust, the seconds until the last abort is forgotten. It restarts the countdown if
+// streams were aborted in the last second.
+func (r *route) updateDistrust(aborted int64) {
 	r.distrust = max(0, r.distrust-1)
 	if aborted > 0 {
 		r.distrust = limits.LastingSeconds
 	}
+}
 
-	// Add the new streams to the withheld ones, and subtract the aborted ones. r.withheldLog is the sum of the
-	// logarithms of their latencies, which shrinks in proportion.
+// withholdStreams adds the streams that have begun to the withheld ones, and subtracts the aborted ones. logLatency is
+// the sum of the logarithms of the new streams' latencies. The same sum for the withheld ones shrinks in proportion.
+func (r *route) withholdStreams(begun, aborted int64, logLatency float64) {
 	if total := r.withheld + begun; total > 0 {
 		r.withheld = max(0, total-aborted)
 		r.withheldLog = (r.withheldLog + logLatency) * float64(r.withheld) / float64(total)
 	}
+}
 
-	// Count the withheld streams as successes if no abort is recent, or if the route has proved to work: a stream has
-	// lasted, or a response has completed.
-	open, lasting := r.ageCohorts()
-	completed := finished+counts.Good > 0
-	if r.distrust == 0 || lasting || completed {
-		counts.Good += r.withheld
-		counts.LogLatency += r.withheldLog
-		counts.Open = open
-		r.withheld = 0
-		r.withheldLog = 0
-	}
+// releaseWithheld moves the withheld streams to counts, as successes.
+func (r *route) releaseWithheld(counts *Counts) {
+	counts.Good += r.withheld
+	counts.LogLatency += r.withheldLog
+	r.withheld = 0
+	r.withheldLog = 0
 }
 
 // ageCohorts makes the route's open streams a second older. They are counted in cohorts, one for each second in which
@@ -253,16 +265,7 @@ func (r *route) ageCohorts() (open int64, lasting bool) {
 		stillOpen := c.open.Load()
 		c.age++
 
-		// A stalled stream, which sends nothing of what it has written, is not working. Its client may never leave, so
-		// treat the stall like an abort: the route withholds new streams for r.distrust seconds. An exception is a
-		// route of an older library version, which excuses undelivered responses.
-		working := stillOpen
-		stalled := c.takeStalled()
-		if stalled > 0 && !r.excuses(undelivered) {
-			working = max(0, stillOpen-stalled)
-			r.distrust = limits.LastingSeconds
-		}
-
+		working := r.discountStalled(c, stillOpen)
 		open += working
 		if working > 0 && c.age > limits.LastingSeconds {
 			lasting = true
@@ -270,4 +273,15 @@ func (r *route) ageCohorts() (open int64, lasting bool) {
 		return stillOpen == 0
 	})
 	return open, lasting
+}
+
+// discountStalled returns how many of the open streams in c are working. A stalled stream, which sends nothing of what
+// it has written, is not. Its client may never leave, so a stall makes the route withhold new streams, like an abort.
+func (r *route) discountStalled(c *cohort, open int64) int64 {
+	stalled := c.takeStalled()
+	if stalled <= 0 || r.excuses(undelivered) { // a route of an older library version excuses stalls
+		return open
+	}
+	r.distrust = limits.LastingSeconds
+	return max(0, open-stalled)
 }

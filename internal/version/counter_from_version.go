@@ -43,11 +43,8 @@ func Counter(v string) (counter uint64, ok bool) {
 		return 0, false
 	}
 
-	// A build with commits after its tag, or with local changes, has no place in the order. parsed.rest holds the
-	// suffixes that show this, and any build metadata ("+..."), which is ignored.
 	parsed, _ := parse(v)
-	onlyBuildMetadata := parsed.rest == "" || parsed.rest[0] == '+'
-	if parsed.commits > 0 || !onlyBuildMetadata {
+	if parsed.isUntagged() {
 		return 0, false
 	}
 
@@ -56,17 +53,33 @@ func Counter(v string) (counter uint64, ok bool) {
 		return counter + 9999, true
 	}
 
-	// A pre-release is a stage and an optional number. stageRank is 1 to 3 for alpha, beta and rc, and otherwise 0.
 	words := tokens(parsed.pre)
-	if len(words) == 0 || len(words) > 2 || stageRank(words[0]) == 0 {
+	if !isStageAndNumber(words) {
 		return 0, false
 	}
+	offset, ok := prereleaseOffset(words)
+	return counter + offset, ok
+}
 
-	// Each stage has 3001 values: the first for no number, and then one for each number from 0 to 2999.
-	counter += uint64(stageRank(words[0])-1) * 3001
+// isUntagged reports whether v is a build with commits after its tag, or with local changes. Any suffix in v.rest shows
+// that, except for build metadata ("+...").
+func (v version) isUntagged() bool {
+	onlyBuildMetadata := v.rest == "" || v.rest[0] == '+'
+	return v.commits > 0 || !onlyBuildMetadata
+}
+
+// isStageAndNumber reports whether the words of a pre-release suffix are alpha, beta or rc, and at most one more word.
+func isStageAndNumber(words []string) bool {
+	return len(words) > 0 && len(words) <= 2 && stageRank(words[0]) != 0
+}
+
+// prereleaseOffset returns the position of a pre-release among those of its version. words are its stage and an
+// optional number. Each stage has 3001 positions: the first for no number, and then one for each from 0 to 2999.
+func prereleaseOffset(words []string) (offset uint64, ok bool) {
+	stageStart := uint64(stageRank(words[0])-1) * 3001
 	if len(words) == 1 {
-		return counter, true
+		return stageStart, true
 	}
 	number, err := strconv.ParseUint(words[1], 10, 64)
-	return counter + number + 1, err == nil && number < 3000
+	return stageStart + number + 1, err == nil && number < 3000
 }

@@ -47,20 +47,24 @@ func comparePackaged(a, b string) (order int, ok bool) {
 		return 0, false
 	}
 
-	// dpkg and rpm agree, but they order any two texts, even unrelated ones. So confirm their order by the leading
-	// numbers, if those differ.
+	return order, confirmsPackageOrder(&x, &y, order)
+}
+
+// confirmsPackageOrder reports whether x and y clearly have the order on which dpkg and rpm agree. Those tools order
+// any two texts, even unrelated ones. order is negative if they take x to be older.
+func confirmsPackageOrder(x, y *packaged, order int) bool {
 	if byNumbers := compareNumbers(x.leading.numbers, y.leading.numbers); byNumbers != 0 {
-		return order, order == byNumbers
+		return order == byNumbers
 	}
 
 	// The numbers are equal. If only one version is a pre-release, the order must put that one first.
 	switch {
 	case x.isPrerelease() && !y.isPrerelease():
-		return order, order < 0
+		return order < 0
 	case y.isPrerelease() && !x.isPrerelease():
-		return order, order > 0
+		return order > 0
 	}
-	return order, haveComparableSuffixes(&x, &y)
+	return haveComparableSuffixes(x, y)
 }
 
 // parsePackaged splits the version of a package into its parts. ok is false if s is no such version.

@@ -88,32 +88,42 @@ func parse(s string) (v version, ok bool) {
 		v.numbers = append(v.numbers, n)
 	}
 
-	// Take the suffix apart from its end, which may be "-dirty". v.rest collects the parts that do not order versions.
-	suffix, dirty := strings.CutSuffix(s[len(digits):], "-dirty")
+	v.pre = v.cutBuildDetails(s[len(digits):])
+	if v.pre == "" {
+		return v, true
+	}
+	return v, v.pre[0] == '-' && semantic().MatchString(v.pre[1:])
+}
+
+// cutBuildDetails returns suffix, the text after a version's numbers, without the details of the build at its end. It
+// stores the number of commits since the tag in v.commits, and the details that do not order versions in v.rest.
+//
+// For example, "-rc.1+linux-5-g1a2b3c4-dirty" becomes "-rc.1".
+func (v *version) cutBuildDetails(suffix string) string {
+	suffix, dirty := strings.CutSuffix(suffix, "-dirty")
 	if dirty {
 		v.rest = "-dirty"
 	}
+	suffix = v.cutGitDescription(suffix)
 
-	// Before that, git describe may have added the number of commits since the tag, and a commit ID.
-	if match := describe().FindStringSubmatch(suffix); match != nil {
-		described, commits := match[0], match[1] // such as "-5-g1a2b3c4" and "5"
-		v.commits, _ = strconv.ParseUint(commits, 10, 64)
-		v.rest += strings.TrimPrefix(described, "-"+commits)
-		suffix = strings.TrimSuffix(suffix, described)
+	pre, metadata, _ := strings.Cut(suffix, "+")
+	if metadata != "" {
+		v.rest += "+" + metadata
 	}
+	return pre
+}
 
-	// Before that, build metadata may follow a plus sign.
-	pre, build, _ := strings.Cut(suffix, "+")
-	if build != "" {
-		v.rest += "+" + build
+// cutGitDescription returns suffix without the ending that git describe adds, such as "-5-g1a2b3c4". It stores the
+// number of commits in v.commits, and appends the commit ID to v.rest.
+func (v *version) cutGitDescription(suffix string) string {
+	match := describe().FindStringSubmatch(suffix)
+	if match == nil {
+		return suffix
 	}
-
-	// What remains must be empty, or the pre-release suffix of a semantic version.
-	v.pre = pre
-	if pre == "" {
-		return v, true
-	}
-	return v, pre[0] == '-' && semantic().MatchString(pre[1:])
+	ending, commits := match[0], match[1]
+	v.commits, _ = strconv.ParseUint(commits, 10, 64)
+	v.rest += strings.TrimPrefix(ending, "-"+commits)
+	return strings.TrimSuffix(suffix, ending)
 }
 
 // isDate reports whether the first number of v looks like a year (YYYY) or a date (YYYYMMDD).

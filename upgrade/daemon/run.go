@@ -90,8 +90,7 @@ func (a *addedServer) stop(ctx context.Context) error {
 // stopAndWait calls the application's stop function, and waits until its serve function has returned. If the server has
 // not started yet, stopAndWait only prevents that start.
 func (a *addedServer) stopAndWait(ctx context.Context) error {
-	// Starting and stopping both set claimed. If this stop is the first to set it, the server never starts.
-	if started := a.claimed.Swap(true); !started {
+	if a.preventStart() {
 		return nil
 	}
 	a.stopped.Store(true)
@@ -111,6 +110,13 @@ func (a *addedServer) stopAndWait(ctx context.Context) error {
 		late := fmt.Errorf("daemon: a server has not returned after its stop: %w", context.Cause(ctx))
 		return errors.Join(err, late)
 	}
+}
+
+// preventStart keeps the server from starting, and reports whether it was in time for that. Starting and stopping both
+// set a.claimed, and the first to do so wins.
+func (a *addedServer) preventStart() bool {
+	alreadyClaimed := a.claimed.Swap(true)
+	return !alreadyClaimed
 }
 
 // Run starts the servers registered with [Server.Add], accepts clients, and performs this member's part in upgrades. It

@@ -57,12 +57,7 @@ func (s *Server) connectStops(runCtx context.Context, config *service.Config, ap
 
 	// At shutdown, the stop functions run too, but a timeout is only logged.
 	app.Shutdown = func(ctx context.Context) error {
-		// If a binary on trial shuts down without being asked to, a rollback needs the sockets. Tell the watchdog to
-		// keep its copies of them open.
-		requested := runCtx.Err() != nil
-		if !requested && s.service.OnTrial(config) {
-			s.Sockets.Exec().KeepSockets()
-		}
+		s.keepSocketsForRollback(runCtx, config)
 
 		err := stopAll(ctx)
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -78,6 +73,15 @@ func (s *Server) connectStops(runCtx context.Context, config *service.Config, ap
 		for _, stop := range s.addStops {
 			go stop(ctx) // the stop sequence returns the error later
 		}
+	}
+}
+
+// keepSocketsForRollback tells the watchdog to keep its copies of the sockets open, if a binary on trial shuts down
+// without being asked to. The rollback that follows needs them. runCtx is the context of Run.
+func (s *Server) keepSocketsForRollback(runCtx context.Context, config *service.Config) {
+	shutdownRequested := runCtx.Err() != nil
+	if !shutdownRequested && s.service.OnTrial(config) {
+		s.Sockets.Exec().KeepSockets()
 	}
 }
 
@@ -109,19 +113,9 @@ func fitIntoLease(c *upgrade.Config) {
 // beforeRestart returns a Stop hook that calls stopServers and then appHook, which may be nil.
 func beforeRestart(stopServers, appHook func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		// stopServers runs only once, so a SIGTERM during the restart must not cut it short. Its context therefore has
-		// the deadline of ctx, but not its cancellation.
-		graceful := context.WithoutCancel(ctx)
-		if deadline, ok := ctx.Deadline(); ok {
-			// Name the limit in the cause, because the engine may report this cause in place of its own timeout error.
-			limit := time.Until(deadline)
-			rounded := limit.Round(min(limit, time.Second))
-			cause := fmt.Errorf("no answer within %v: %w", rounded, context.DeadlineExceeded)
-
-			var cancel context.CancelFunc
-			graceful, cancel = context.WithDeadlineCause(graceful, deadline, cause)
-			defer cancel()
-		}
+		// stopServers runs only once, so a SIGTERM during the restart must not cut it short.
+		graceful, cancel := withDeadlineOnly(ctx)
+		defer cancel()
 
 		err := stopServers(graceful)
 		if appHook != nil {
@@ -129,4 +123,19 @@ func beforeRestart(stopServers, appHook func(context.Context) error) func(contex
 		}
 		return err
 	}
+}
+
+// withDeadlineOnly returns a context with the deadline of ctx, but not its cancellation. The cause of a timeout names
+// the limit, because the engine may report that cause in place of its own timeout error.
+func withDeadlineOnly(ctx context.Context) (context.Context, context.CancelFunc) {
+	detached := context.WithoutCancel(ctx)
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return detached, func() {}
+	}
+
+	limit := time.Until(deadline)
+	rounded := limit.Round(min(limit, time.Second))
+	cause := fmt.Errorf("no answer within %v: %w", rounded, context.DeadlineExceeded)
+	return context.WithDeadlineCause(detached, deadline, cause)
 }

@@ -138,23 +138,32 @@ func (d *Data) Attach(c *upgrade.Config) {
 	files.Attached.Store(true)           // tells the engine that the Readable hook comes from this package
 	files.OwnHook.Store(readable != nil) // tells the engine whether the application has a Readable hook too
 
-	// A rollback needs the consent of both the copies and the application.
-	c.Readable = func(ctx context.Context, version string) error {
+	c.Readable = d.wrapReadable(readable)
+	c.Committed = d.wrapCommitted(c.Committed)
+}
+
+// wrapReadable returns a Readable hook that allows a rollback only with the consent of both the copies and the
+// application's hook, which may be nil.
+func (d *Data) wrapReadable(appHook func(context.Context, string) error) func(context.Context, string) error {
+	files := d.files()
+	return func(ctx context.Context, version string) error {
 		if err := files.Readable(ctx, version); err != nil {
 			return err
 		}
-		if readable == nil {
+		if appHook == nil {
 			return nil
 		}
-		return readable(ctx, version)
+		return appHook(ctx, version)
 	}
+}
 
-	// After a commit, no rollback needs the copies.
-	committed := c.Committed
-	c.Committed = func(ctx context.Context) error {
+// wrapCommitted returns a Committed hook that deletes the copies, which no rollback needs after a commit. It then calls
+// the application's hook, which may be nil.
+func (d *Data) wrapCommitted(appHook func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
 		err := d.Forget()
-		if committed != nil {
-			err = errors.Join(err, committed(ctx))
+		if appHook != nil {
+			err = errors.Join(err, appHook(ctx))
 		}
 		return err
 	}

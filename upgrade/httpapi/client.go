@@ -277,10 +277,7 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 		}
 	}
 	from := r.URL.Scheme + "://" + r.URL.Host
-	if user := c.users[from]; user != nil && r.Header.Get("Authorization") == "" {
-		password, _ := user.Password()
-		r.SetBasicAuth(user.Username(), password)
-	}
+	c.addURLCredentials(r, from)
 
 	resp, err := c.http.Do(r)
 	if err != nil {
@@ -294,6 +291,15 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 		return response{}, transportError(r.Context(), from, c.proxyFor(r), err)
 	}
 	return checkAPIResponse(response{status: resp.StatusCode, header: resp.Header, body: body}, from)
+}
+
+// addURLCredentials authenticates r with the user and password that were in the configured URL of the server at from,
+// unless r already has credentials.
+func (c *Client) addURLCredentials(r *http.Request, from string) {
+	if user := c.users[from]; user != nil && r.Header.Get("Authorization") == "" {
+		password, _ := user.Password()
+		r.SetBasicAuth(user.Username(), password)
+	}
 }
 
 // checkAPIResponse returns an error unless answer, from the server at from, is a successful response of the API. It

@@ -89,33 +89,12 @@ type outcome struct {
 // returns the last temporary error.
 func (a *failover) run() outcome {
 	for round := 0; ; round++ {
-		// Ask one server after the other. A request to a slow server stays pending while the next is asked.
-		order := a.c.serverOrder()
-		for i, server := range order {
-			if a.pending[server] {
-				continue // it has not answered since an earlier round
-			}
-			a.send(server)
-
-			// Wait a short time for this server. final means that some server's outcome has ended the failover.
-			answered := func() bool { return !a.pending[server] }
-			if result, final := a.await(answered, a.hedgeDelay()); final {
-				return result
-			}
-			if a.pending[server] {
-				a.skipSlow(server, order[i+1:])
-			}
+		if result, final := a.askEachServer(); final {
+			return result
 		}
 
-		// After the last round, only the pending requests can still succeed.
 		if round >= a.c.retries {
-			allAnswered := func() bool { return len(a.pending) == 0 }
-			const noLimit = 0
-			result, final := a.await(allAnswered, noLimit)
-			if !final { // every server has failed with a temporary error
-				result.err = a.roundErr
-			}
-			return result
+			return a.awaitPending()
 		}
 
 		// Back off before the next round, but accept a late response meanwhile.
@@ -128,6 +107,38 @@ func (a *failover) run() outcome {
 		a.earlierErr = cmp.Or(a.roundErr, a.earlierErr)
 		a.roundErr = nil
 	}
+}
+
+// askEachServer asks one server after the other. A request to a slow server stays pending while the next is asked. If
+// the outcome of any request ends the failover, askEachServer returns that outcome with final set.
+func (a *failover) askEachServer() (_ outcome, final bool) {
+	order := a.c.serverOrder()
+	for i, server := range order {
+		if a.pending[server] {
+			continue // it has not answered since an earlier round
+		}
+		a.send(server)
+
+		answered := func() bool { return !a.pending[server] }
+		if result, final := a.await(answered, a.hedgeDelay()); final {
+			return result, true
+		}
+		if a.pending[server] {
+			a.skipSlow(server, order[i+1:])
+		}
+	}
+	return outcome{}, false
+}
+
+// awaitPending returns the outcome of the failover after its last round, when only pending requests can still succeed.
+func (a *failover) awaitPending() outcome {
+	allAnswered := func() bool { return len(a.pending) == 0 }
+	const noLimit = 0
+	result, final := a.await(allAnswered, noLimit)
+	if !final { // every server has failed with a temporary error
+		result.err = a.roundErr
+	}
+	return result
 }
 
 // send sends the request to server in the background. The outcome arrives on a.replies.

@@ -52,7 +52,12 @@ func transportError(ctx context.Context, from, via string, err error) error {
 	if other, ok := otherScheme(from, err); ok {
 		return wrongSchemeError(from, other, err)
 	}
+	return refuseUnreachable(from, via, err)
+}
 
+// refuseUnreachable returns a refusal that explains err, the network or certificate error of a request to the server at
+// from. via is the proxy, if any.
+func refuseUnreachable(from, via string, err error) error {
 	refusal := &api.Refusal{Kind: api.Unavailable, Reason: ReasonUnreachable, Message: "no answer from " + from}
 	explained := &cause{err: err} // err, with a plain text for the operator
 	var certErr *tls.CertificateVerificationError

@@ -120,8 +120,12 @@ func (r *uploadRetries) prepare(ctx context.Context, server string, err error) e
 	if r.failures%len(r.c.servers) != 0 {
 		return nil
 	}
+	return r.awaitNextRound(ctx, err)
+}
 
-	// Back off before the next round, if one is left.
+// awaitNextRound backs off after every server has failed, the last one with err. It returns nil if another round may
+// follow, and otherwise the error that ends the upload.
+func (r *uploadRetries) awaitNextRound(ctx context.Context, err error) error {
 	if r.round >= r.c.retries {
 		return err
 	}

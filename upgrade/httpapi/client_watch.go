@@ -219,12 +219,8 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 	outageBegins := w.outageStart.IsZero()
 	w.servers.lost(outageBegins)
 	if outageBegins {
-		w.outageStart = time.Now()
-		if w.status != nil {
-			lost := Event{Type: EventLost, Server: server, Err: err, Planned: restarting(w.status)}
-			if stop := w.emit(lost); stop != nil {
-				return stop
-			}
+		if stop := w.beginOutage(server, err); stop != nil {
+			return stop
 		}
 	}
 
@@ -239,12 +235,28 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 		return nil // try the next server immediately
 	}
 
-	// All servers have failed in this round. A lost quorum explains the errors of the others.
-	if w.noQuorum != nil {
-		err = w.noQuorum
-		w.noQuorum = nil
+	return w.backOff(ctx, server, w.takeRoundError(err))
+}
+
+// beginOutage notes that an outage begins with the failure err of server. It yields EventLost, unless the watch has had
+// no status yet. It returns an error if the watch must end.
+func (w *watch) beginOutage(server string, err error) error {
+	w.outageStart = time.Now()
+	if w.status == nil {
+		return nil
 	}
-	return w.backOff(ctx, server, err)
+	return w.emit(Event{Type: EventLost, Server: server, Err: err, Planned: restarting(w.status)})
+}
+
+// takeRoundError returns the error to report for a round in which all servers have failed. That is lastErr, unless a
+// server has reported a lost quorum, which explains the errors of the others. That report is then forgotten.
+func (w *watch) takeRoundError(lastErr error) error {
+	noQuorum := w.noQuorum
+	if noQuorum == nil {
+		return lastErr
+	}
+	w.noQuorum = nil
+	return noQuorum
 }
 
 // mayRetry reports whether the watch continues after a poll of server has failed with err.

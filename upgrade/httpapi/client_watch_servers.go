@@ -105,14 +105,7 @@ func (s *servers) order() []string {
 		return all
 	}
 
-	members := slices.Clone(s.known.Members)
-	stable.Sort(members, func(a, b api.StatusMember) int { return preference(&a) - preference(&b) })
-	if len(members) > maxLearned { // not all can be tried, so keep only healthy ones
-		members = slices.DeleteFunc(members, func(m api.StatusMember) bool { return !m.Healthy })
-		members = members[:min(len(members), maxLearned)]
-	}
-
-	for _, m := range members {
+	for _, m := range s.preferredMembers() {
 		server, ok := s.c.memberURL(m.URL)
 		if !ok || slices.Contains(all, server) || s.isConfigured(m.ID) {
 			continue
@@ -125,6 +118,18 @@ func (s *servers) order() []string {
 		all = append(all, server)
 	}
 	return all
+}
+
+// preferredMembers returns the members in the last known status, in the order in which to try them. If there are more
+// than maxLearned, it returns at most that many, all of them healthy.
+func (s *servers) preferredMembers() []api.StatusMember {
+	members := slices.Clone(s.known.Members)
+	stable.Sort(members, func(a, b api.StatusMember) int { return preference(&a) - preference(&b) })
+	if len(members) <= maxLearned {
+		return members
+	}
+	healthy := slices.DeleteFunc(members, func(m api.StatusMember) bool { return !m.Healthy })
+	return healthy[:min(len(healthy), maxLearned)]
 }
 
 // isConfigured reports whether member has responded at one of the Client's configured servers. Failover then need not

@@ -164,19 +164,8 @@ func (s *sharedRead[T]) run(ctx context.Context, pending, previous *reading[T],
 	read func(context.Context) (T, error)) (T, error) {
 	defer close(pending.done)
 
-	// To limit the load, wait until readGap has passed since the previous read began, or until that read has ended.
 	if previous != nil {
-		previousEnded := previous.done
-		if s.paced {
-			previousEnded = nil // paced reads always wait for the whole gap
-		}
-		gap := time.NewTimer(readGap - time.Since(previous.began))
-		defer gap.Stop()
-		select {
-		case <-gap.C:
-		case <-previousEnded:
-		case <-ctx.Done():
-		}
+		s.awaitGap(ctx, previous)
 	}
 
 	// Close the pending read to new callers, so that no result predates its request.
@@ -195,4 +184,21 @@ func (s *sharedRead[T]) run(ctx context.Context, pending, previous *reading[T],
 		pending.valid = ctx.Err() == nil // the other callers use only a valid result, and otherwise read again
 	}
 	return pending.value, pending.err
+}
+
+// awaitGap limits the load: it waits until readGap has passed since the previous read began. Unless s is paced, the end
+// of that read ends the wait too.
+func (s *sharedRead[T]) awaitGap(ctx context.Context, previous *reading[T]) {
+	var previousEnded <-chan struct{}
+	if !s.paced {
+		previousEnded = previous.done
+	}
+
+	gap := time.NewTimer(readGap - time.Since(previous.began))
+	defer gap.Stop()
+	select {
+	case <-gap.C:
+	case <-previousEnded:
+	case <-ctx.Done():
+	}
 }

@@ -102,16 +102,9 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 	res := h.resource(path)
 
 	defer func() {
-		v := recover()
-		if v == nil {
-			return
+		if v := recover(); v != nil {
+			rep = h.refuse(res, h.errorForPanic(r, v))
 		}
-		if v == http.ErrAbortHandler { //nolint:errorlint // it is compared so by net/http
-			panic(v)
-		}
-		h.log.Error("upgrade API: panic",
-			"method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
-		rep = h.refuse(res, errors.New("the server met an error in its own code; its log has the details"))
 	}()
 
 	// Find the endpoint.
@@ -119,11 +112,7 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 		return h.refuse(res, &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchPath,
 			Message: fmt.Sprintf("nothing is served at %s", strconv.Quote(r.URL.Path)), Remedy: readDocs})
 	}
-	method := r.Method
-	if method == http.MethodHead {
-		method = http.MethodGet
-	}
-	target, ok := res.methods[method]
+	target, ok := res.endpointFor(r.Method)
 	if !ok {
 		rep := h.refuse(res, &api.Refusal{Kind: api.Unsupported, Reason: ReasonMethodNotAllowed,
 			Message: fmt.Sprintf("%s is not allowed here", strconv.Quote(r.Method)), Remedy: "Use " + res.allow() + "."})
@@ -144,6 +133,26 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 	}
 	rep.read = c.body
 	return rep
+}
+
+// errorForPanic logs the value v of a panic that occurred while r was served, and returns the error for the client. It
+// panics again if v is net/http's signal to abort the connection.
+func (h *Handler) errorForPanic(r *http.Request, v any) error {
+	if v == http.ErrAbortHandler { //nolint:errorlint // it is compared so by net/http
+		panic(v)
+	}
+	h.log.Error("upgrade API: panic",
+		"method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
+	return errors.New("the server met an error in its own code; its log has the details")
+}
+
+// endpointFor returns the endpoint that serves an HTTP method. The endpoint for GET serves HEAD too.
+func (res resource) endpointFor(method string) (endpoint, bool) {
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	target, ok := res.methods[method]
+	return target, ok
 }
 
 // logFailure logs the error with which an endpoint failed, unless it is routine or merely a refused read.
@@ -182,15 +191,24 @@ func (h *Handler) permit(r *http.Request, e endpoint) error {
 	}
 
 	for _, right := range e.rights {
-		err := h.c.Authorize(r, right)
-		remedy := fmt.Sprintf("Ask for the permission %q.", right)
-		if err != nil && e.altRight != "" && !errors.Is(err, ErrUnauthenticated) {
-			err = h.c.Authorize(r, e.altRight)
-			remedy = fmt.Sprintf("Ask for the permission %q or %q.", right, e.altRight)
+		if err := h.requireRight(r, right, e.altRight); err != nil {
+			return err
 		}
-		if err != nil {
-			return authorizationRefusal(err, remedy)
-		}
+	}
+	return nil
+}
+
+// requireRight returns a refusal unless the caller of r has the permission right, or else alternative, which may be "".
+// The alternative is not tried for a caller that is not authenticated.
+func (h *Handler) requireRight(r *http.Request, right, alternative Right) error {
+	err := h.c.Authorize(r, right)
+	remedy := fmt.Sprintf("Ask for the permission %q.", right)
+	if err != nil && alternative != "" && !errors.Is(err, ErrUnauthenticated) {
+		err = h.c.Authorize(r, alternative)
+		remedy = fmt.Sprintf("Ask for the permission %q or %q.", right, alternative)
+	}
+	if err != nil {
+		return authorizationRefusal(err, remedy)
 	}
 	return nil
 }
@@ -273,11 +291,7 @@ func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 	switch rep.status {
 	case http.StatusNoContent: // must have no Content-Length
 	case http.StatusNotModified:
-		// In HTTP/1, net/http strips Content-Type from a 304, but only under its canonical name.
-		if r.ProtoMajor < 2 {
-			header.Del("Content-Type")
-			header["content-type"] = []string{"application/json"}
-		}
+		keepContentTypeIn304(header, r)
 	default:
 		header.Set("Content-Length", strconv.FormatInt(length, 10))
 	}
@@ -297,5 +311,14 @@ func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 		if err := http.NewResponseController(w).Flush(); err != nil {
 			h.log.Debug("upgrade API: reply not flushed", "path", r.URL.Path, "error", err)
 		}
+	}
+}
+
+// keepContentTypeIn304 makes a 304 response to r keep its Content-Type. In HTTP/1, net/http strips that header, but
+// only under its canonical name.
+func keepContentTypeIn304(header http.Header, r *http.Request) {
+	if r.ProtoMajor < 2 {
+		header.Del("Content-Type")
+		header["content-type"] = []string{"application/json"}
 	}
 }

@@ -34,14 +34,7 @@ func foldChecks(r api.CheckReport) []api.Check {
 		return r.Checks
 	}
 
-	// Count the checks that each member has passed on its own machine.
-	passed := map[string]int{}
-	for _, c := range r.Checks {
-		if c.Result == api.Pass && c.Member != "" && !checkedRemotely(c.ID) {
-			passed[c.Member]++
-		}
-	}
-
+	passed := countOwnPassedChecks(r.Checks)
 	var checks []api.Check
 	folded := map[string]bool{}
 	for _, c := range r.Checks {
@@ -67,6 +60,17 @@ func foldChecks(r api.CheckReport) []api.Check {
 		})
 	}
 	return checks
+}
+
+// countOwnPassedChecks returns how many checks each member has passed on its own machine.
+func countOwnPassedChecks(checks []api.Check) map[string]int {
+	passed := map[string]int{}
+	for _, c := range checks {
+		if c.Result == api.Pass && c.Member != "" && !checkedRemotely(c.ID) {
+			passed[c.Member]++
+		}
+	}
+	return passed
 }
 
 // checkedRemotely reports whether one member performs the check id about another. Its result therefore does not show

@@ -110,28 +110,36 @@ func (h *Handler) runOptions(c *call, route rollout.Scope) (rollout.Options, err
 		}
 	}
 
-	// Each option of the table points to its field in parsed. option.Body and option.Query are bit sets of the routes
-	// that accept the option in that place.
+	// Each option of the table points to its field in parsed.
 	query := c.r.URL.Query()
 	for _, option := range parsed.Table() {
-		// The body was decoded with the keys of all routes, so refuse a value that this route does not accept.
-		forbiddenInBody := option.Key != "" && option.Body&route == 0
-		if forbiddenInBody && option.Values() != nil {
-			return parsed, badRequest("this request does not accept %q in its body", option.Key)
+		if err := validateBodyOption(option, route); err != nil {
+			return parsed, err
 		}
 
-		// An option with a minimum is a count, and the body must not make it negative.
-		if option.Min > 0 && *option.Count < 0 {
-			return parsed, badRequest("%s is %d; expected a number of members", option.Key, *option.Count)
-		}
-
-		if option.Query&route != 0 && query.Has(option.Param) {
+		acceptedInQuery := option.Query&route != 0
+		if acceptedInQuery && query.Has(option.Param) {
 			if err := setFromQuery(option, query); err != nil {
 				return parsed, err
 			}
 		}
 	}
 	return parsed, nil
+}
+
+// validateBodyOption checks the value that a request's body has given to option. The body is decoded with the keys of
+// all routes, so it may have set an option that route does not accept.
+func validateBodyOption(option rollout.Option, route rollout.Scope) error {
+	forbiddenInBody := option.Key != "" && option.Body&route == 0
+	if forbiddenInBody && option.Values() != nil {
+		return badRequest("this request does not accept %q in its body", option.Key)
+	}
+
+	isCount := option.Min > 0 // only counts have a minimum
+	if isCount && *option.Count < 0 {
+		return badRequest("%s is %d; expected a number of members", option.Key, *option.Count)
+	}
+	return nil
 }
 
 // setFromQuery merges the query's value for option into the field that option points to, which the body may have set.

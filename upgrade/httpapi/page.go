@@ -35,35 +35,49 @@ func (h *Handler) withPage(routes map[string]resource) map[string]resource {
 // forBrowser sets the headers that only browsers need. It answers CORS preflights and redirects to the status page
 // itself, and reports whether it has done so.
 func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered bool) {
-	origin := r.Header.Get("Origin")
-	header := w.Header()
-	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
-
-	// A browser keeps idle connections open, while the page keeps using only the one that polls the status. A restart
-	// would wait for the others until LameDuck expires, so they are closed after each response.
-	fromBrowser := origin != "" || r.Header.Get("Sec-Fetch-Site") != ""
-	pollsStatus := isRead && r.URL.Path == h.prefix+statusPath
-	if fromBrowser && !pollsStatus && r.ProtoMajor < 2 {
-		header.Set("Connection", "close")
+	if h.leavesConnectionIdle(r) {
+		w.Header().Set("Connection", "close")
 	}
-
 	if !h.c.Page {
 		return false
 	}
 
-	// The page uses relative URLs, to work under any prefix, so it needs the trailing slash. Other clients still get
-	// 405.
-	lacksSlash := r.URL.Path == h.prefix+strings.TrimSuffix(pagePath, "/")
-	if isRead && lacksSlash && accepts(r, "text/html") {
-		header.Set("Location", "upgrade/")
+	if h.wantsPageWithoutSlash(r) {
+		w.Header().Set("Location", "upgrade/")
 		w.WriteHeader(http.StatusTemporaryRedirect)
 		return true
 	}
+	return h.handleCORS(w, r)
+}
 
-	// Only trusted origins get CORS headers.
+// leavesConnectionIdle reports whether a browser would keep the HTTP/1 connection of r open without using it. The page
+// keeps using only the connection that polls the status. A restart would wait for the others until LameDuck expires.
+func (h *Handler) leavesConnectionIdle(r *http.Request) bool {
+	fromBrowser := r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != ""
+	pollsStatus := isGetOrHead(r) && r.URL.Path == h.prefix+statusPath
+	return fromBrowser && !pollsStatus && r.ProtoMajor < 2
+}
+
+// wantsPageWithoutSlash reports whether a browser asks for the status page without the trailing slash. The page needs
+// that slash, because it uses relative URLs to work under any prefix.
+func (h *Handler) wantsPageWithoutSlash(r *http.Request) bool {
+	lacksSlash := r.URL.Path == h.prefix+strings.TrimSuffix(pagePath, "/")
+	return isGetOrHead(r) && lacksSlash && accepts(r, "text/html")
+}
+
+// isGetOrHead reports whether r only reads.
+func isGetOrHead(r *http.Request) bool {
+	return r.Method == http.MethodGet || r.Method == http.MethodHead
+}
+
+// handleCORS sets the CORS headers if r comes from a trusted origin. It answers a preflight itself, and reports whether
+// it has done so.
+func (h *Handler) handleCORS(w http.ResponseWriter, r *http.Request) (answered bool) {
+	origin := r.Header.Get("Origin")
 	if !slices.Contains(h.c.Origins, origin) {
 		return false
 	}
+	header := w.Header()
 	header.Set("Access-Control-Allow-Origin", origin)
 	header.Set("Access-Control-Allow-Credentials", "true")
 	header.Set("Access-Control-Expose-Headers", "ETag, "+headerRun)

@@ -198,20 +198,24 @@ func redactStatus(s api.Status) api.Status {
 	if s.Run != nil {
 		run := *s.Run
 		run.Cut = redactCutWork(run.Cut)
-
-		// Once the run has ended, its final state and its message may quote errors.
-		if s.FinalState != nil {
-			member := orEmpty(run.FailedMember)
-			reason := orEmpty(run.Reason)
-			final := redactFinalState(*s.FinalState, orEmpty(run.Result), member, reason)
-			s.FinalState = &final
-			if run.Message != "" {
-				run.Message = summary(member, reason)
-			}
-		}
 		s.Run = &run
+		if s.FinalState != nil {
+			redactEndOfRun(&s)
+		}
 	}
 	return s
+}
+
+// redactEndOfRun replaces the final state and the message of the ended run in s, which may quote errors. It modifies
+// s.Run, which must be a copy.
+func redactEndOfRun(s *api.Status) {
+	member := orEmpty(s.Run.FailedMember)
+	reason := orEmpty(s.Run.Reason)
+	final := redactFinalState(*s.FinalState, orEmpty(s.Run.Result), member, reason)
+	s.FinalState = &final
+	if s.Run.Message != "" {
+		s.Run.Message = summary(member, reason)
+	}
 }
 
 // orEmpty returns the string that text points to, or "" if text is nil.

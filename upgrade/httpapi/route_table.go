@@ -140,27 +140,33 @@ func (h *Handler) resource(path string) resource {
 		return onGet(endpoint{rights: []Right{RightPeer}, serve: h.peerBlob})
 	}
 
-	// The remaining routes are profiles/NAME, profiles/NAME/params and profiles/NAME/params/KEY.
+	// The remaining routes begin with profiles/NAME.
 	model, belowModel, _ := strings.Cut(path, "/")
-	name, subpath, hasSubpath := strings.Cut(belowModel, "/")
+	name, _, _ := strings.Cut(belowModel, "/")
 	res := resource{model: model, key: name}
 	if model != "profiles" || name == "" {
 		return res
 	}
 
-	var serve func(*call) (reply, error)
+	if serve := h.profileHandler(belowModel); serve != nil {
+		res.methods = map[string]endpoint{http.MethodGet: {rights: []Right{RightStatus}, serve: serve}}
+	}
+	return res
+}
+
+// profileHandler returns the function that serves a path below "profiles/", or nil if there is none. The routes are
+// NAME, NAME/params and NAME/params/KEY.
+func (h *Handler) profileHandler(path string) func(*call) (reply, error) {
+	_, subpath, hasSubpath := strings.Cut(path, "/")
 	switch {
 	case !hasSubpath:
-		serve = h.profile
+		return h.profile
 	case subpath == "params":
-		serve = h.params
+		return h.params
 	case strings.HasPrefix(subpath, "params/"):
-		serve = h.param
-	default:
-		return res
+		return h.param
 	}
-	res.methods = map[string]endpoint{http.MethodGet: {rights: []Right{RightStatus}, serve: serve}}
-	return res
+	return nil
 }
 
 // allow returns the value of the Allow header for r.
