@@ -221,7 +221,8 @@ func (s *Sockets) noteReactions(overdue bool) {
 
 // noteMoveInDrain records when q first moved data in the drain that was announced at notifiedAt, and returns for how
 // long q has kept moving since then. The time counts from that first move, because the handler of an endless stream may
-// check Draining only between two writes. The mutex of the request's tracker must be held.
+// check Draining only between two writes, and would miss it if the drain were undone earlier. The mutex of the
+// request's tracker must be held.
 func (q *request) noteMoveInDrain(notifiedAt int64) time.Duration {
 	movedAt := q.movedAt.Load()
 	if q.firstMoveInDrain < notifiedAt { // no move has been seen in this drain yet
