@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-
-	"github.com/leaderlast/leaderlast/archive"
 )
 
 // write returns a binary with the given content, which has not been probed yet.
@@ -77,7 +75,8 @@ func TestSupports(t *testing.T) {
 // The engine probes a copy and knows its digest. A restart method has only the path of the installed file.
 func TestAnswerBelongsToTheContent(t *testing.T) {
 	probes := new(Probes)
-	Binary{Digest: string(archive.DigestOf([]byte("probed"))), Probes: probes}.Remember(SocketAliases)
+	const digestOfProbed = "sha256:121db6618cc2971589a5ea91de4b16e333b4d1c1d8e0946485f439b4666ef57f"
+	Binary{Digest: digestOfProbed, Probes: probes}.Remember(SocketAliases)
 	ctx := WithProbes(context.Background(), probes)
 
 	for content, want := range map[string]bool{"probed": true, "another file": false} {

@@ -164,7 +164,8 @@ func decodeStaged(a response) (api.Staged, error) {
 }
 
 // uploadOnce posts the archive in body to the URL to, without retries or failover.
-func (c *Client) uploadOnce(ctx context.Context, to string, query url.Values, body *uploadReader, size int64, header map[string]string) (response, error) {
+func (c *Client) uploadOnce(ctx context.Context, to string, query url.Values, body *uploadReader, size int64,
+	header map[string]string) (response, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, to, body)
 	if err != nil {
 		return response{}, fmt.Errorf("httpapi: %w", err)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,8 +16,21 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// It is not parallel, because the warnings are about the whole process.
+// The warnings are about the whole process, and name only a few sockets. So this test runs in a process of its own,
+// without the sockets that other tests have left open.
 func TestHandOverNamesWhatIsNotPassedOn(t *testing.T) {
+	const inOwnProcess = "RESTART_TEST_OWN_PROCESS"
+	if os.Getenv(inOwnProcess) == "" {
+		child := exec.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), inOwnProcess+"=1")
+		output, err := child.CombinedOutput()
+		if err != nil {
+			t.Errorf("the test process failed: %v", err)
+		}
+		t.Logf("%q", output)
+		return
+	}
+
 	t.Run("all of proc", testHandOverNamesWhatIsNotPassedOn)
 	t.Run("without fdinfo", func(t *testing.T) {
 		hosttest.Hide(t, "/proc/self/fdinfo")

@@ -55,7 +55,8 @@ func (p Machine) withdrawn(context.Context) finding {
 		return notRun("there is no archive yet")
 	}
 	if why := p.Withdrawn(p.Release.Manifest.Version); why != "" {
-		return fails("The maintainer has withdrawn this release.", why, "Install another release. To install this one anyway, skip this check.", "")
+		return fails("The maintainer has withdrawn this release.", why,
+			"Install another release. To install this one anyway, skip this check.", "")
 	}
 	return passes("as of the last poll of the feed")
 }
