@@ -169,11 +169,13 @@ func universalCPUTypes(b []byte) []uint32 {
 // inspectPE reports whether b starts a Windows executable, and whether that was built for arch (Microsoft PE format).
 func inspectPE(b []byte, arch string) (isExecutable, archMatches bool) {
 	const executable, library = 0x0002, 0x2000
+
+	// The file starts with a DOS header of 0x40 bytes.
 	if len(b) < 0x40 || string(b[:2]) != "MZ" {
 		return false, false
 	}
 
-	// The DOS header ends with the offset of the PE header.
+	// The DOS header ends with the offset of the PE header, which has 24 bytes.
 	le := binary.LittleEndian
 	offset := int64(le.Uint32(b[0x3c:]))
 	if offset+24 > int64(len(b)) || string(b[offset:offset+4]) != "PE\x00\x00" {
@@ -187,5 +189,5 @@ func inspectPE(b []byte, arch string) (isExecutable, archMatches bool) {
 
 	machines := map[string]uint16{"386": 0x14c, "amd64": 0x8664, "arm": 0x1c4, "arm64": 0xaa64}
 	want, known := machines[arch]
-	return true, !known || machine == want
+	return true, !known || machine == want // an unknown architecture cannot be checked, so it passes
 }

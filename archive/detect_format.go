@@ -38,6 +38,8 @@ func sniff(b []byte) string {
 			return m.what
 		}
 	}
+
+	// A tar header starts with a file name, and has its magic number at offset 257.
 	if len(b) >= 262 && string(b[257:262]) == "ustar" {
 		return "a tar archive that is not compressed"
 	}
@@ -59,6 +61,8 @@ func sniff(b []byte) string {
 	if len(bytes.Trim(b, "\x00")) == 0 {
 		return "a run of zero bytes"
 	}
+
+	// Text has no control characters other than white space.
 	for _, c := range b {
 		isControl := c < 0x20 || c == 0x7f
 		isSpace := c == '\n' || c == '\r' || c == '\t'

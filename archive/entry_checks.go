@@ -59,6 +59,7 @@ func scan(r io.ReaderAt, size, maxUnpacked int64) (container, error) {
 	var scanFormat func(r io.ReaderAt, size, maxUnpacked int64, in folder) (container, error)
 	switch {
 	case bytes.HasPrefix(start, []byte("PK\x03\x04")), bytes.HasPrefix(start, []byte("PK\x05\x06")):
+		// A zip archive starts with its first entry or, if it is empty, with its end record.
 		scanFormat = scanZip
 	case bytes.HasPrefix(start, []byte{0x1f, 0x8b}): // gzip
 		scanFormat = scanTar
@@ -68,8 +69,11 @@ func scan(r io.ReaderAt, size, maxUnpacked int64) (container, error) {
 
 	scanIn := func(in folder) (container, error) { return scanFormat(r, size, maxUnpacked, in) }
 
-	// Scan with the names as they are. If a folder encloses all files, scan again with names relative to it.
+	// The first scan takes the names as they are.
 	scanned, err := scanIn(folder{})
+
+	// If a folder encloses all files, a second scan takes the names relative to it. This can cure an error of the
+	// first scan, which may have refused only the folder's own name.
 	if enclosing := findEnclosingFolder(scanned, err, scanIn); enclosing.top != "" {
 		return scanIn(enclosing)
 	}

@@ -57,7 +57,7 @@ func checkName(name string) *Error {
 			return bad("has an empty component")
 		case part == "." || part == "..":
 			return bad("has the component %q", part)
-		case strings.HasSuffix(part, "."):
+		case strings.HasSuffix(part, "."): // Windows would drop the dot
 			return bad("has a component that ends in a dot")
 		case reservedOnWindows(part):
 			return bad("has the component %q, a device on Windows", part)
@@ -115,9 +115,10 @@ func (s *nameSet) add(name string, dir bool) *Error {
 
 	key := strings.ToLower(name)
 	switch s.uses[key] {
-	case usedAsFile, usedAsDir:
+	case usedAsFile, usedAsDir: // an earlier entry has this very name
 		return refuse(DuplicateName, name, "another entry has the same name, ignoring case")
 	case usedAsParent:
+		// An earlier entry lies below this path, as "a/b" lies below "a", so the path must be a directory.
 		if !dir {
 			return refuse(DuplicateName, name, "another entry has this name as its directory")
 		}

@@ -110,7 +110,7 @@ func (e *Error) Remedy() string {
 		BadLayout, FileMissing, FileNotListed, NoSums, BadSums, NoManifest, BadManifest, TooManyFiles:
 		return "use the archive as it was published; if it is not signed yet, recreate it with the pack command"
 	case TooLarge:
-		if e.Limit == "" {
+		if e.Limit == "" { // the limit is fixed, so there is no setting to raise
 			return "remove unneeded files from the archive"
 		}
 		name := e.Limit
@@ -131,7 +131,7 @@ func (e *Error) Remedy() string {
 	case ThresholdUnmet:
 		return "have it signed with further keys"
 	case RolledBack:
-		if e.Name == ManifestName {
+		if e.Name == ManifestName { // the release has no counter, or no manifest at all
 			return "make the archive with the pack command, and with a counter that is not lower"
 		}
 		return "use a newer release; if this one is newer, pack it with a counter that is not lower"

@@ -46,18 +46,21 @@ func ParsePublicKey(text string) (PublicKey, error) {
 		return PublicKey{}, refuse(BadKey, "", "it is empty")
 	}
 
-	line := keyLine(text) // without comments and quotes; a malformed text may leave several lines, or none
-	if countKeys(line) == 0 && secret.IsKey(text) {
+	// keyLine strips comments and quotes. That leaves one line of a valid text, but any number of a malformed one.
+	stripped := keyLine(text)
+
+	// A text without any public key may be the wrong file of the key pair.
+	if countKeys(stripped) == 0 && secret.IsKey(text) {
 		return PublicKey{}, refuse(BadKey, "", "this is a secret key; give its public key, which is in the .pub file")
 	}
-	if countKeys(line) > 1 {
+	if countKeys(stripped) > 1 {
 		return PublicKey{}, refuse(BadKey, "", "there is more than one public key in it; give each a file of its own")
 	}
-	if strings.ContainsAny(line, "\r\n") || line == "" {
+	if strings.ContainsAny(stripped, "\r\n") || stripped == "" {
 		return PublicKey{}, refuse(BadKey, "", withTextFault("a public key is one line of base64, optionally preceded by a comment line", text))
 	}
 
-	key, err := PublicKey{line: line}.key()
+	key, err := PublicKey{line: stripped}.key()
 	if err != nil {
 		return PublicKey{}, &Error{Reason: BadKey, Detail: withTextFault("this is not a minisign public key", text), Err: err}
 	}

@@ -105,23 +105,23 @@ func checkSyntax(b []byte) error {
 	var syntax *json.SyntaxError
 	err := json.Unmarshal(b, new(json.RawMessage))
 	if !errors.As(err, &syntax) {
-		return err
+		return err // nil if b is valid JSON
 	}
 	if len(bytes.TrimSpace(b)) == 0 {
 		return errors.New("it is empty")
 	}
 
 	parsed := b[:syntax.Offset] // the parser stops after the offending byte
-	offending, before := cutLastByte(parsed)
-	oddChar := describeOffendingChar(b, syntax)
+	badByte, beforeBadByte := cutLastByte(parsed)
+	oddChar := describeOffendingChar(b, syntax) // "" if the parser has stopped at an ordinary character
 
 	var why string
 	switch {
-	case offending == '/' || offending == '#':
+	case badByte == '/' || badByte == '#':
 		why = "there is a comment, which JSON does not have"
-	case offending == '}' && bytes.HasSuffix(before, []byte(",")):
+	case badByte == '}' && bytes.HasSuffix(beforeBadByte, []byte(",")):
 		why = "there is a comma after the last value"
-	case offending == '`':
+	case badByte == '`':
 		why = "there is a Markdown code fence"
 	case plaintext.Quoted(b):
 		why = "there are quotes around every line, as a spreadsheet writes them"

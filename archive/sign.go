@@ -50,20 +50,22 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 	}
 	signature := entryContent{name, key.sign(head.Sums, trustedComment)}
 
-	// Insert a new signature after the existing ones, or after sha256sums.
-	after := SumsName
+	// A new signature goes after the last existing one or, if there is none, after sha256sums.
+	insertAfter := SumsName
 	for _, file := range files {
 		if isSignatureName(file.name) {
-			after = file.name
+			insertAfter = file.name
 		}
 	}
 
 	switch scanned := scanned.(type) {
 	case *zipContainer:
-		err = scanned.copyWith(dst, src, signature, after)
+		err = scanned.copyWith(dst, src, signature, insertAfter)
 	case *tarContainer:
-		err = scanned.copyWith(dst, src, signature, after)
+		err = scanned.copyWith(dst, src, signature, insertAfter)
 	}
+
+	// A refusal is returned as it is. Any other error gets the name of the operation.
 	if _, refused := asError(err); err != nil && !refused {
 		return fmt.Errorf("archive: sign: %w", err)
 	}
@@ -115,6 +117,8 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 	if err != nil {
 		return Manifest{}, err
 	}
+
+	// Policy.files refuses missing and unlisted files. The size limit is the only setting that it needs.
 	files, _, err := Policy{MaxUnpacked: readHeadLimit}.files(sums, h.Sizes)
 	if err != nil {
 		return Manifest{}, err
@@ -124,6 +128,7 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 		digests[f.Name] = f.Digest
 	}
 
+	// Only listed files have a digest to verify. The walk skips the others, such as sha256sums and its signatures.
 	buf := make([]byte, copyBuffer)
 	isListed := func(e entry) bool { return digests[e.name] != "" }
 	err = c.walk(src, isListed, func(e entry, r io.Reader) error {
@@ -148,6 +153,7 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, added entryContent, insertAfter string) error {
 	out := &zipCopier{buf: bufio.NewWriterSize(dst, writeBuffer)}
 	writeNew := func() error {
+		// The new file belongs in the archive's enclosing folder, z.in.top, which is "" if there is none.
 		central, local := zipRecords(entryContent{z.in.top + added.name, added.b})
 		return out.writeEntry(central, bytes.NewReader(local))
 	}
@@ -234,9 +240,11 @@ func zipRecords(c entryContent) (central, local []byte) {
 	local = append(local, c.b...)
 
 	central = le.AppendUint32(nil, zipCentralSig)
-	central = le.AppendUint16(central, 3<<8|20) // made on Unix
+	central = le.AppendUint16(central, 3<<8|20) // made on Unix (3), by zip version 2.0 (20)
 	central = append(central, common...)
 	central = append(central, make([]byte, 6)...) // comment length, disk number and internal attributes
+
+	// The external attributes have the Unix file mode in their upper 16 bits.
 	central = le.AppendUint32(central, (modeFile|0o644)<<16)
 	central = le.AppendUint32(central, 0) // offset of the local header, which writeEntry sets
 	central = append(central, c.name...)

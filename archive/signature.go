@@ -58,6 +58,7 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte{'\n'})
 	switch {
 	case plaintext.DescribeEncoding(b) != "":
+		// The message reads, for example, "begins with a byte-order mark since it was made".
 		return bad(plaintext.DescribeEncoding(b)+" since it was made", nil)
 	case bytes.Count(b, []byte{'\n'}) != 4 || b[len(b)-1] != '\n':
 		return bad("is not the four lines of a minisign signature", nil)
@@ -66,6 +67,8 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 	if err := s.UnmarshalText(b); err != nil {
 		return bad("is not a minisign signature", err)
 	}
+
+	// The name sha256sums.<KEY ID>.minisig promises a key. The plain sha256sums.minisig has no ID to compare.
 	if id, _ := signatureNameID(name); id != "" && id != formatKeyID(s.KeyID) {
 		return bad("is by the key "+formatKeyID(s.KeyID)+", not by the key in its file name", nil)
 	}
@@ -82,22 +85,22 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		if !isSignatureName(name) {
 			return nil, nil, refuse(BadSignature, name, "is not the name of a signature")
 		}
-		content := signatures[name]
-		signature, err := parseSignature(name, content)
+		raw := signatures[name]
+		parsed, err := parseSignature(name, raw)
 		if err != nil {
 			return nil, nil, err
 		}
 
-		id := formatKeyID(signature.KeyID)
+		id := formatKeyID(parsed.KeyID)
 		i := slices.IndexFunc(keys, func(k PublicKey) bool { return k.id == id })
 		if i < 0 {
 			unknownSet[id] = true
 			continue
 		}
 
-		// The legacy algorithm signs the message itself rather than its hash. A careless verifier could take the
-		// signature of a 64-byte message for that of a hash, so only the hashed algorithm is accepted.
-		if signature.Algorithm != minisign.HashEdDSA {
+		// The current algorithm signs a hash of the message, and the legacy one signs the message itself.
+		// The legacy one is refused, because a verifier could mistake a signed 64-byte message for a signed hash.
+		if parsed.Algorithm != minisign.HashEdDSA {
 			return nil, nil, refuse(BadSignature, name,
 				"uses the legacy algorithm; sign with minisign 0.10 or newer, or with the sign command")
 		}
@@ -106,7 +109,7 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		if err != nil {
 			return nil, nil, &Error{Reason: BadPolicy, Detail: "a configured key is damaged", Err: err}
 		}
-		if !prehashed(sums).Verify(key, content) {
+		if !prehashed(sums).Verify(key, raw) {
 			return nil, nil, refuse(BadSignature, name, describeFailedSignature(id, sums))
 		}
 		signedSet[id] = true

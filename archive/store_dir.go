@@ -59,6 +59,9 @@ func NewDir(fsys afero.Fs, path string) (*Dir, error) {
 	if !info.IsDir() {
 		return nil, fmt.Errorf("archive: make store: %s is not a directory: %w", path, fs.ErrInvalid)
 	}
+
+	// Any user could replace the content of a world-writable directory, unless it has the sticky bit.
+	// Windows is exempt, because its mode bits do not show who may write.
 	worldWritable := info.Mode().Perm()&0o002 != 0
 	sticky := info.Mode()&fs.ModeSticky != 0
 	if runtime.GOOS != "windows" && worldWritable && !sticky {

@@ -97,7 +97,8 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 		return "", err
 	}
 
-	// Close the file now only if it has no lock. Closing would release a lock, and Sweep could then remove the file.
+	// A locked file stays open until it is published, because its lock keeps Sweep from removing it.
+	// A file without a lock has no reason to stay open.
 	if !locked {
 		if err := f.Close(); err != nil {
 			return "", err
@@ -128,8 +129,9 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 			return nil, "", false, err
 		}
 
-		if lockTaken, safe := d.lockAgainstSweep(f, temp); safe {
-			return f, temp, lockTaken, nil
+		// A Sweep may find the new file before it is locked. The file is usable only if that has not happened.
+		if hasLock, usable := d.lockAgainstSweep(f, temp); usable {
+			return f, temp, hasLock, nil
 		}
 
 		// A Sweep has removed the file or is about to, so start again with another name.

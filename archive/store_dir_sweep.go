@@ -30,8 +30,10 @@ func (d *Dir) Sweep(ctx context.Context) error {
 		path := filepath.Join(d.tmp(), name)
 		info, err := d.fsys.Stat(path)
 		if err != nil || !info.Mode().IsRegular() {
-			continue
+			continue // a writer leaves only regular files, and may have renamed this one since the listing
 		}
+
+		// A file that has vanished meanwhile needs no removal, so ErrNotExist is no failure.
 		err = d.removeStale(path, info)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("archive: sweep: %w", err)

@@ -55,6 +55,7 @@ func parseSumLine(line string) (parsed sum, problem string) {
 	}
 	digest := line[:digestLen]
 	separator := line[digestLen:nameStart]
+	// sha256sum writes two spaces in text mode, and a space and an asterisk in binary mode.
 	if separator != "  " && separator != " *" {
 		return sum{}, describeBadLine(line)
 	}
@@ -64,6 +65,7 @@ func parseSumLine(line string) (parsed sum, problem string) {
 
 	name := strings.TrimPrefix(line[nameStart:], "./")
 	if name != plaintext.Trim(name) {
+		// Trim also finds leading spaces and invisible characters, which get the same message.
 		return sum{}, "has spaces after its name"
 	}
 	if err := checkName(name); err != nil {
