@@ -196,7 +196,7 @@ func (s *tarStream) entryHeader() (h *tarHeader, longName string, err error) {
 			return nil, "", io.EOF
 		}
 
-		// Count the header as an entry, and enforce the limit on entries.
+		// Every header is checked against the limit on entries, but only that of a real entry stays counted.
 		if err := s.sum.addEntry(); err != nil {
 			return nil, "", err
 		}
@@ -204,6 +204,7 @@ func (s *tarStream) entryHeader() (h *tarHeader, longName string, err error) {
 		switch h.kind {
 		case tarKindPax, tarKindLongName:
 			if extended {
+				// An entry may have only one extension header, so that its name is unambiguous.
 				return nil, "", refuse(Malformed, "", "two extension headers follow each other")
 			}
 			longName, err = s.extension(h)
@@ -214,16 +215,18 @@ func (s *tarStream) entryHeader() (h *tarHeader, longName string, err error) {
 			extended = true
 
 		case tarKindGlobalPax:
-			name, err := s.extension(h) // `git archive` stores the commit in such a header
+			// A global header describes the whole archive. `git archive` stores the commit in one.
+			globalPath, err := s.extension(h)
 			if err != nil {
 				return nil, "", err
 			}
-			if extended || name != "" {
+			if extended || globalPath != "" {
+				// In both cases it would be unclear which entry a name applies to.
 				return nil, "", refuse(Malformed, "", "a global pax header names a file, or precedes a name")
 			}
 			s.sum.entries-- // undo the count: a global header is not an entry
 
-		default:
+		default: // h is the header of a real entry
 			return h, longName, nil
 		}
 	}

@@ -138,13 +138,14 @@ func (f File) Rule(dst, src string) (string, error) {
 		return "", nil
 	}
 
-	command := commandUnderSudo(words[1:])
-	if len(command) == 0 {
+	runAsRoot := commandUnderSudo(words[1:])
+	if len(runAsRoot) == 0 {
+		// Either sudo is given no command, or it has an option other than -n, which may change the user or host.
 		return "", nil
 	}
-	command[0] = sudoPath(command[0])
-	command = append(command, capsArg, dst)
-	return sudoersUser() + " ALL=(root) NOPASSWD: " + joinForSudoers(command), nil
+	runAsRoot[0] = sudoPath(runAsRoot[0]) // sudoers names a program by its absolute path
+	runAsRoot = append(runAsRoot, capsArg, dst)
+	return sudoersUser() + " ALL=(root) NOPASSWD: " + joinForSudoers(runAsRoot), nil
 }
 
 // commandUnderSudo returns the command that sudo runs when given args, skipping the option -n (do not prompt). It

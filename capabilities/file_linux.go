@@ -96,24 +96,27 @@ func (f File) check(ctx context.Context, dst, src string) error {
 	if err != nil {
 		return err
 	}
+
+	// If src has no capabilities (raw is nil) and dst does not exist, there is nothing to set or remove.
 	if _, statErr := os.Lstat(dst); want.raw == nil && errors.Is(statErr, fs.ErrNotExist) {
-		return nil // src has no capabilities and dst does not exist, so there is nothing to set or remove
+		return nil
 	}
 
-	temp, err := os.OpenFile(dst, os.O_RDWR|os.O_CREATE|os.O_EXCL|unix.O_NOFOLLOW, 0o600)
+	emptyDst, err := os.OpenFile(dst, os.O_RDWR|os.O_CREATE|os.O_EXCL|unix.O_NOFOLLOW, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		if isRegularWith(dst, want) {
 			return nil // the existing file already has the capabilities of src
 		}
+		// A check must leave no changes behind, so it cannot try the copy on an existing file.
 		return fmt.Errorf("the name is taken; discard what is prepared, then check again: %w", err)
 	}
 	if err != nil {
 		return err
 	}
-	defer temp.Close()
+	defer emptyDst.Close()
 
 	copyErr := f.copy(ctx, dst, src)
-	removeErr := removeIfSame(temp, dst)
+	removeErr := removeIfSame(emptyDst, dst)
 	if copyErr != nil {
 		return copyErr
 	}

@@ -77,7 +77,9 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: members: %w", err)
 	}
-	resolveLeader(members, answered) // one claim to lead overrides the configuration, and several leave no leader
+
+	// A member that claims to lead replaces the configured leader. If several members claim it, none is marked.
+	resolveLeader(members, answered)
 	return members, nil
 }
 
@@ -154,22 +156,26 @@ func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
 	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
-	answers, asked := s.startProbes(probeCtx, members)
+	results, started := s.startProbes(probeCtx, members)
 	answered := make([]bool, len(members))
-	for range asked {
+	for range started {
 		select {
-		case got := <-answers:
+		case got := <-results:
 			if got.err == nil {
 				answered[got.index] = true
 				members[got.index].Healthy = got.member.Healthy
 				members[got.index].Leader = got.member.Leader
 			}
-		case <-probeCtx.Done(): // a timeout is no error: members that have not responded stay unhealthy
-			if ctx.Err() != nil {
+		case <-probeCtx.Done():
+			if ctx.Err() != nil { // the caller has given up
 				return nil, context.Cause(ctx)
 			}
+			// Only probeTimeout has passed, which is no error. The remaining iterations do not block, and members
+			// without a result stay unhealthy.
 		}
 	}
+
+	// The loop can finish without noticing that ctx is done, for example if that made all probes fail.
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -223,7 +229,8 @@ func (s *Static) TransferLeadership(ctx context.Context, to MemberID) error {
 		hasLeader = true
 	}
 	if !hasLeader {
+		// The local member may still be leading, so success cannot be reported.
 		return fmt.Errorf("cluster: transfer leadership of %s: it is not known who leads now", s.Local.ID)
 	}
-	return nil
+	return nil // another member leads, so the local member has nothing to give up
 }

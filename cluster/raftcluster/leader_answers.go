@@ -83,8 +83,7 @@ var errHungUp = errors.New("it closed the connection, as a version without leade
 // leader that is shutting down may hang up too.
 const maxHungUp = 3
 
-// onLeader runs an idempotent request on the current leader, and retries temporary failures until ctx is done. The
-// request of Sync (askIndex) fails early if the leader seems to lack this library.
+// onLeader runs an idempotent request on the current leader, and retries temporary failures until ctx is done.
 func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 	var lastErr error
 	hangUps := 0 // in a row
@@ -95,7 +94,7 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 			return result, nil
 		}
 
-		// Keep the last error from before ctx ended, which is more informative than that of ctx.
+		// Errors after the end of ctx say little, so they do not replace an earlier one.
 		if ctx.Err() == nil || lastErr == nil {
 			lastErr = err
 		}
@@ -109,6 +108,7 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 		case ctx.Err() != nil:
 			return nil, fmt.Errorf("%w, after: %v", context.Cause(ctx), lastErr)
 		case givesUpOnLeader(request, hangUps):
+			// The leader keeps hanging up, as a binary without this library does. Only Sync gives up for that reason.
 			return nil, fmt.Errorf("the leader %s does not seem to include leaderlast yet: %w: %w",
 				m.leader(), errHungUp, errors.ErrUnsupported)
 		case m.c.Raft.State() == raft.Shutdown:

@@ -14,16 +14,18 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// TransferLeadership transfers raft leadership from the local member to a healthy voter, preferably to. It does nothing
-// on a follower. It probes the candidates and tries them in turn, because raft's own choice considers only the log and
-// may be a dead member.
+// TransferLeadership transfers raft leadership from the local member to a healthy voter. It does nothing on a follower.
+// It probes the candidates and tries them in turn, because raft's own choice considers only the log and may be a dead
+// member. The preferred candidate is the one given in to.
 //
-// It returns nil once another member leads. It also returns nil if the local member has stepped down, and ctx is done
+// It returns nil once another member leads. After the local member has stepped down, it also returns nil if ctx is done
 // or the election takes unusually long.
 //
-// The error wraps [errors.ErrUnsupported] if there is no other voter, or if raft's ProtocolVersion is below 3. It does
-// not if the other voters are merely unresponsive, because that may change. After a failed attempt, raft accepts no
-// entries for a while: up to its transport's timeout, if the successor accepted the connection and then hung.
+// The error wraps [errors.ErrUnsupported] if there is no other voter, or if raft's ProtocolVersion is below 3.
+// Unresponsive voters cause an ordinary error, because they may recover.
+//
+// After a failed attempt, raft accepts no entries for a while. If the successor accepted the connection and then hung,
+// that can last until the timeout of raft's transport.
 func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, context.Cause(ctx))
@@ -41,6 +43,7 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 		return nil // a caller names the local member only to test whether transfers are supported
 	}
 
+	// A server counts as unhealthy until its configuration is confirmed as committed, so try to confirm it first.
 	servers = m.tryToConfirm(ctx, servers)
 	healthy, err := m.healthy(ctx, servers, 0) // reuses no finished probe
 	if err != nil {

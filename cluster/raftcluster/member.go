@@ -101,7 +101,8 @@ func New(c Config) (*Member, error) {
 		c.Logger = nopLogger{}
 	}
 
-	// Tell the observer of the state machine which entries predate this process, and give it access to snapshots.
+	// c.Replica watches the state machine for wrong results. It must know which log entries predate this process, and
+	// it needs access to snapshots.
 	if c.Replica != nil {
 		c.Replica.Replays(c.Raft.LastIndex())
 		c.Replica.Take = func() error { return c.Raft.Snapshot().Error() }
@@ -110,7 +111,9 @@ func New(c Config) (*Member, error) {
 
 	m := &Member{c: c}
 	m.leadership.observe(c.Raft, c.Local)
-	m.servers() // called for its side effect: the sooner it sees the first configuration, the sooner that is confirmed
+
+	// Listing the servers records raft's configuration. Recording it early lets it be confirmed as committed sooner.
+	m.servers()
 	return m, nil
 }
 
@@ -125,11 +128,11 @@ func (m *Member) Self() cluster.MemberID { return cluster.MemberID(m.c.Local) }
 // Members returns the servers of raft's latest configuration with their health, sorted by ID.
 //
 // Until that configuration is known to be committed, the members of the previous one are listed too. Members that
-// differ between the two count as unhealthy, so that no member is stopped meanwhile. This also applies to a new Member,
-// and to one that has lost its leader, until a leader has confirmed a configuration.
+// differ between the two count as unhealthy, so that no member is stopped meanwhile. A newly created Member is in that
+// state until a leader has confirmed a configuration. So is a Member that has lost its leader.
 //
-// The local member is healthy unless its raft is shut down. Before the cluster is
-// bootstrapped there are no members, and Members returns an error.
+// The local member is healthy unless its raft is shut down. Before the cluster is bootstrapped there are no members,
+// and Members returns an error.
 func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("raftcluster: members: %w", context.Cause(ctx))
@@ -151,6 +154,7 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 		member.Leader = s.ID == leader
 		member.Healthy = healthy[i]
 		if s.ID == m.c.Local {
+			// Callers read these two fields only from the local member.
 			member.OpenPort = m.c.exposure.openPort()
 			member.Replicated = true
 		}

@@ -38,7 +38,7 @@ func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge tim
 	healthy := make([]bool, len(servers))
 	for i, probe := range probes {
 		if probe == nil {
-			// Only the local member can be healthy without a probe.
+			// This server is local, unconfirmed or ignored. Only the local member can be healthy without a probe.
 			isLocal := servers[i].ID == m.c.Local
 			healthy[i] = isLocal && servers[i].confirmed && m.c.Raft.State() != raft.Shutdown
 			continue
@@ -51,6 +51,7 @@ func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge tim
 		}
 	}
 
+	// The loop can finish without noticing that ctx is done, for example if no server is probed.
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -62,9 +63,10 @@ func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge tim
 func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge time.Duration) []*probeResult {
 	m.health.mu.Lock()
 	defer m.health.mu.Unlock()
+
+	// If one server needs a new probe, maxAge becomes 0, so that all results have a similar age.
 	maxAge = m.reusableProbeAge(ctx, servers, maxAge)
 
-	// Collect the probes twice: by position for the caller, and by ID as the new cache, which drops all other servers.
 	probes := make([]*probeResult, len(servers))
 	cache := map[raft.ServerID]*probeResult{}
 	for i, server := range servers {
@@ -79,6 +81,8 @@ func (m *Member) startProbes(ctx context.Context, servers []listedServer, maxAge
 		probes[i] = probe
 		cache[server.ID] = probe
 	}
+
+	// Replacing the cache drops the servers that are no longer probed.
 	m.health.answers = cache
 	return probes
 }
