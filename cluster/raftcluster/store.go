@@ -209,7 +209,7 @@ func (s *Store) commitSwap(ctx context.Context, data []byte) ([]byte, error) {
 // acts at once. A [Machine] that has met a command in a newer format cannot detect changes, and Wait then returns every
 // second.
 func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
-	from, known := s.parsePosition(since)
+	seen, known := s.parsePosition(since)
 	began := time.Now()
 	for {
 		if ctx.Err() != nil {
@@ -217,29 +217,29 @@ func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tr
 		}
 
 		// A position consists of the record's revision counter and the number of leadership changes.
-		changeCount, leaderChanged := s.c.Member.leadership.watch()
-		keys, counter, valueChanged, machineErr := s.c.Machine.changedSince(from.counter)
-		now := position{counter, changeCount}.String(s.boot)
+		leaderChanges, nextLeader := s.c.Member.leadership.watch()
+		keys, counter, nextWrite, machineErr := s.c.Machine.changedSince(seen.counter)
+		current := position{counter, leaderChanges}.String(s.boot)
 
 		// A result without keys means that any key may have changed.
 		var poll <-chan time.Time // nil, unless the select below must time out
 		switch {
-		case !known || from.counter > counter: // since is not a position of this Store
-			return nil, now, nil
-		case changeCount != from.leaderChanges: // leadership has changed
-			return nil, now, nil
+		case !known || seen.counter > counter: // the caller's position is not from this Store
+			return nil, current, nil
+		case leaderChanges != seen.leaderChanges: // leadership has changed
+			return nil, current, nil
 		case machineErr != nil: // the Machine cannot detect changes, so report a possible one at intervals
 			if time.Since(began) >= blindPollInterval {
-				return nil, now, nil
+				return nil, current, nil
 			}
 			poll = time.After(blindPollInterval)
 		case len(keys) > 0:
-			return keys, now, nil
+			return keys, current, nil
 		}
 
 		select {
-		case <-valueChanged:
-		case <-leaderChanged:
+		case <-nextWrite:
+		case <-nextLeader:
 		case <-poll:
 		case <-ctx.Done():
 		}

@@ -154,22 +154,24 @@ func (f batchingConfigured) StoreConfiguration(index uint64, c raft.Configuratio
 // application's snapshot follow.
 const recordHead = "leaderlast record before a snapshot 1\n"
 
-// Snapshot implements raft.FSM. It returns the application's snapshot, prefixed with the upgrade record if f.snapshots
-// is set and the record was ever written. It fails while an upgrade postpones snapshots.
+// Snapshot implements raft.FSM. It returns the application's snapshot, which it may prefix with the upgrade record. It
+// fails while an upgrade postpones snapshots.
 func (f *wrapped) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.replica.Snapshotting(); err != nil {
 		return nil, err
 	}
 
 	var head []byte
-	if f.snapshots {
-		record, err := f.record.Snapshot()
+	if f.snapshots { // Wrap sets this; with WrapEntries, the application saves the record itself
+		encoded, err := f.record.Snapshot()
 		if err != nil {
 			return nil, err
 		}
+		// The prefix is added only once the record has been written. Until then, members without this package can read
+		// the snapshot.
 		if !f.record.blank() {
-			head = binary.BigEndian.AppendUint64([]byte(recordHead), uint64(len(record)))
-			head = append(head, record...)
+			head = binary.BigEndian.AppendUint64([]byte(recordHead), uint64(len(encoded)))
+			head = append(head, encoded...)
 		}
 	}
 

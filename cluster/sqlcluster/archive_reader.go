@@ -81,7 +81,8 @@ func (r *reader) acquire() error {
 // tryLease makes one attempt to lease a download slot. It returns the ID and size of the stored copy of the archive, or
 // an empty ID if there is none.
 func (r *reader) tryLease() (id string, size int64, gotSlot bool, err error) {
-	var ( // not the results, because a failed statement may keep writing to these
+	// A failed statement may still be running after tryLease returns, so it must not write to the named results.
+	var (
 		copyID   string
 		copySize int64
 		taken    bool
@@ -114,11 +115,11 @@ func (r *reader) tryLease() (id string, size int64, gotSlot bool, err error) {
 // fetch loads the next chunks of the archive into r.data, beginning with the one that holds r.offset. A download needs
 // one of a limited number of slots, so fetch waits for a new slot if r has lost its own.
 func (r *reader) fetch() error {
-	first := r.offset / chunkSize
-	start := first * chunkSize
+	firstChunk := r.offset / chunkSize
+	byteOffset := firstChunk * chunkSize
 	for {
-		began := time.Now()
-		data, holdsSlot, err := r.queryChunks(first, r.batch) // r.batch is the number of chunks in one query
+		queriedAt := time.Now()
+		data, holdsSlot, err := r.queryChunks(firstChunk, r.batch) // r.batch is the number of chunks in one query
 		if err != nil && r.batch > 1 {
 			r.batch = 1 // the link may have become too slow for a batch
 			continue
@@ -134,14 +135,14 @@ func (r *reader) fetch() error {
 		}
 
 		// The batch must be full, unless it reaches the end of the archive.
-		want := min(r.batch*chunkSize, r.size-start)
+		want := min(r.batch*chunkSize, r.size-byteOffset)
 		if int64(len(data)) != want {
 			return fmt.Errorf("the chunks from %d on have %d bytes, want %d: %w",
-				first, len(data), want, archive.ErrDigest)
+				firstChunk, len(data), want, archive.ErrDigest)
 		}
 		r.data = data
-		r.dataAt = start
-		r.batch = nextBatch(r.batch, time.Since(began))
+		r.dataAt = byteOffset
+		r.batch = nextBatch(r.batch, time.Since(queriedAt))
 		return nil
 	}
 }
@@ -167,9 +168,11 @@ func (r *reader) queryChunks(first, count int64) ([]byte, bool, error) {
 		}
 	}
 
-	// The statement finds the lease of this reader ($2), renews it if that is due, and selects the chunks from $3 up
-	// to $4. Without a lease, it yields one row without data. Each chunk has its own row, because concatenating them
-	// would cost the database more than reading and sending them.
+	// The text continues a WITH clause that defines "here", a single row for the fleet ($1). It has these steps:
+	//   - lease finds the lease of this reader ($2).
+	//   - renewed extends that lease if that is due.
+	//   - The SELECT yields the chunks from $3 up to $4. Without a lease, it yields one row without data.
+	// Each chunk has its own row, because concatenating them costs the database more than reading and sending them.
 	err := r.db.run(r.ctx, r.db.work, &statement{
 		text: `,
 			lease AS (SELECT archive FROM @readers WHERE fleet = $1 AND holder = $2),

@@ -161,20 +161,21 @@ func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 		if err != nil {
 			return err
 		}
-		checkSchema := schemaChecks > 0
-		err = d.attempt(ctx, conn, s, checkSchema)
+		withCheck := schemaChecks > 0
+		err = d.attempt(ctx, conn, s, withCheck)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 
 		switch {
-		case isInterference(err):
+		case isInterference(err): // a concurrent transaction got in the way, so a later attempt may succeed
 			delay := jitter(backoff.Delay(try, time.Millisecond, 64*time.Millisecond))
 			if wait.For(ctx, delay) != nil {
 				return err
 			}
 
-		case suggestsMissingTables(err), !checkSchema && isAccessFailure(err):
+		case suggestsMissingTables(err), !withCheck && isAccessFailure(err):
+			// Missing tables can also cause an access failure, so such a failure is final only after a check.
 			schemaChecks++ // makes the next attempt check the tables
 			if schemaChecks > maxSchemaChecks {
 				return fmt.Errorf("the tables in schema %s keep changing, or hide their rows from the role: %w",

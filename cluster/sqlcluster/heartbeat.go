@@ -45,10 +45,12 @@ func (p *poller) round(m *membership) error {
 
 		listedHealthy := result.Healthy != nil && *result.Healthy // Healthy is nil if m has no row
 		if m.entered && listedHealthy {
+			// m has joined, and is still listed as healthy.
 			return p.maintainFleet(ctx, m, result)
 		}
 
-		// m is new, was evicted or was marked as unhealthy. The next poll shows whether joining has worked.
+		// m is new, was evicted or was marked as unhealthy, so it must join. Joining does nothing if a member has left
+		// since the poll, because that may have been m itself. The next poll shows whether joining has worked.
 		if err := m.enterUnlessStopped(result.Leaves, p.promised); err != nil {
 			return err
 		}
@@ -96,14 +98,21 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	// writes these fields, so it reads them without the lock.
 	recordAt := p.history.at
 	membersAt := p.view.at
-	promise := interval(p.config.Heartbeat, len(p.view.healthy))
+	beatInterval := interval(p.config.Heartbeat, len(p.view.healthy))
 
-	// $2 is the local member, and $3 the seconds without a heartbeat after which it is unhealthy. $4 and $5 are the
-	// last seen revision and tag of the record, and $6 and $7 those of the members. The statement has these steps:
-	//   - me is the heartbeat. The column since marks the start of uninterrupted heartbeats. A gap of more than two
-	//     intervals resets that column, and so does a restart of the server.
-	//   - known tells whether the change log has all changes of members since the last poll. If not, all are fetched.
-	//   - The SELECT builds a pollResult as JSON. Duty means that this member has to handle missed heartbeats.
+	// The text continues a WITH clause that defines "here", a single row with the counters of the fleet ($1).
+	//
+	// The step "me" is the heartbeat of the local member ($2). It sets two columns besides the time:
+	//   - "silent_after" ($3) is how long the member may be silent before it is unhealthy, which is four intervals.
+	//   - "since" is the start of uninterrupted heartbeats. A gap of half of silent_after resets it, and so does a
+	//     restart of the server.
+	//
+	// The step "known" tells whether the change log has all changes of members since the last poll.
+	//
+	// The SELECT builds a pollResult as JSON:
+	//   - Keys lists the record's changes after revision $4 with tag $5. It is null if the change log lacks some.
+	//   - Changed lists the members' changes after revision $6 with tag $7, or all members if the log lacks some.
+	//   - Duty means that the local member has to handle missed heartbeats.
 	var answer []byte
 	err := p.db.run(ctx, p.db.beats, &statement{
 		text: `,
@@ -128,7 +137,7 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 			'Duty', CASE WHEN leader = $2 THEN EXISTS (SELECT FROM @members m, me WHERE ` + needsReaping + `)
 				ELSE ` + lacksLeader + ` END
 		)::text FROM here, known`,
-		args: []any{string(id), (missedBeats * promise).Seconds(), recordAt.Rev, recordAt.Tag,
+		args: []any{string(id), (missedBeats * beatInterval).Seconds(), recordAt.Rev, recordAt.Tag,
 			membersAt.Rev, membersAt.Tag},
 		into: []any{&answer},
 	})
@@ -140,7 +149,7 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	if err := json.Unmarshal(answer, &result); err != nil {
 		return pollResult{}, fmt.Errorf("read the answer to a heartbeat: %w", err)
 	}
-	p.cache(result, m, promise)
+	p.cache(result, m, beatInterval)
 	return result, nil
 }
 

@@ -52,10 +52,12 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 			len(command), MaxCommand, fs.ErrInvalid)
 	}
 
-	// Every attempt carries the same ID, by which the state machine recognizes a duplicate. The state machine remembers
-	// only recent IDs, so the attempt also carries a log index up to which the command is known not to be applied.
+	// Every attempt carries the same ID, by which the state machine recognizes a duplicate.
 	var id commandID
 	rand.Read(id[:])
+
+	// The command can appear in the log only after this index. The state machine remembers only recent IDs, and uses
+	// the index to tell whether it remembers enough of them.
 	appliedBefore := n.fsm.applied.Load()
 
 	maybeApplied := false // by an attempt whose reply was lost
@@ -79,8 +81,8 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 			return nil, fmt.Errorf("raftnode: apply: more than %d other commands came between two attempts: "+
 				"it is not known whether this one was applied", rememberCommands)
 		}
-		// No earlier attempt can have been applied, so this member is merely far behind. Retry with the index of the
-		// refusal, which precedes any later entry.
+		// No earlier attempt can have been applied, so this member is merely far behind. The reply holds the log index
+		// of the refused attempt. The next attempt comes after that index, so the index is a safe new starting point.
 		appliedBefore = binary.BigEndian.Uint64(result.reply)
 	}
 }
@@ -207,7 +209,8 @@ func (n *Node) callWhileLeader(ctx context.Context, leader raft.Server, kind byt
 		answer, err := n.caller.call(ctx, leader, kind, body)
 		done <- result{answer, err}
 	})
-	if !started { // the node is closing, and the call was not sent
+	if !started {
+		// The node is closing. The status replyNotLeader tells the caller that the call has had no effect.
 		return reply{status: replyNotLeader}, nil
 	}
 

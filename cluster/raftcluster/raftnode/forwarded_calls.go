@@ -14,9 +14,11 @@ func (n *Node) answerCalls(c *conn) {
 	defer c.Close()
 	input := &callInput{reader: bufio.NewReader(c), peeked: make(chan error, 1)}
 
+	// The caller closes a connection after idleTime without a call. This side waits longer, to let the caller go first.
 	c.SetReadDeadline(time.Now().Add(2 * idleTime))
-	if !n.startPeek(input, func() {}) { // there is no call to cancel yet
-		return
+	// A background peek reports the first byte of each call on input.peeked. The first peek has no call to cancel.
+	if !n.startPeek(input, func() {}) {
+		return // the node is closing
 	}
 	for {
 		if err := <-input.peeked; err != nil { // waits for the first byte of the next call
@@ -26,7 +28,7 @@ func (n *Node) answerCalls(c *conn) {
 		if !ok {
 			return
 		}
-		answer, ok := n.answerWhileConnected(input, kind, body)
+		answer, ok := n.answerWhileConnected(input, kind, body) // also starts the peek for the next call
 		if !ok {
 			return
 		}

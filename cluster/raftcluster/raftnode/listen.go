@@ -38,13 +38,12 @@ type keptSocket struct {
 	inherited bool         // from the previous process
 }
 
-// inheritOrListen returns the socket that was inherited under name, or else a new one that listens on addr. file is the
-// File method of the process's restart.Sockets.
-func inheritOrListen(ctx context.Context, file func(string, func() (*os.File, error)) (*os.File, error),
+// inheritOrListen returns the socket that was inherited under name, or else a new one that listens on addr.
+func inheritOrListen(ctx context.Context, inheritOrOpen func(string, func() (*os.File, error)) (*os.File, error),
 	name, addr string) (keptSocket, error) {
-	// file calls the function that it is given only if no socket was inherited.
+	// inheritOrOpen is (*restart.Sockets).File. It runs the callback only if no socket was inherited.
 	inherited := true
-	f, err := file(name, func() (*os.File, error) {
+	f, err := inheritOrOpen(name, func() (*os.File, error) {
 		inherited = false
 		var lc net.ListenConfig
 		l, err := lc.Listen(ctx, "tcp", addr)
@@ -66,13 +65,13 @@ func inheritOrListen(ctx context.Context, file func(string, func() (*os.File, er
 	return keptSocket{file: f, listener: l, inherited: inherited}, nil
 }
 
-// differs reports whether the configured address addr is known to differ from that of an inherited socket, which must
-// then be replaced. It does not resolve host names, which would keep other members waiting.
+// differs reports whether bound, the address of an inherited socket, is known to differ from the configured address
+// addr. It does not resolve host names, which would keep other members waiting.
 func differs(bound net.Addr, addr string) bool {
 	have, ok := bound.(*net.TCPAddr)
 	host, service, err := net.SplitHostPort(addr)
 	if !ok || err != nil {
-		return false
+		return false // only two well-formed TCP addresses can be compared
 	}
 
 	// Port 0 matches any port.
@@ -88,5 +87,7 @@ func differs(bound net.Addr, addr string) bool {
 	if wantWildcard || haveWildcard {
 		return wantWildcard != haveWildcard
 	}
+
+	// Both name a specific host. A host name is not resolved, so only an IP address can be known to differ.
 	return ip != nil && !ip.Equal(have.IP)
 }
