@@ -34,10 +34,12 @@ const removeKeys = `,
 	emptied AS (DELETE FROM @record WHERE fleet = $1 AND key = ANY (ARRAY(SELECT unnest(keys) FROM gone)))`
 
 // enter joins the fleet: it inserts or updates the row of m as healthy, and makes m the leader if there is none.
-// interval is the time between its heartbeats. leaves is the fleet's count of Leave calls at the last poll. If that
-// count has changed, enter does nothing and returns nil, because m itself may have left.
-func (m *membership) enter(ctx context.Context, leaves int64, interval time.Duration) error {
-	var entered bool
+// interval is the time between the heartbeats of m.
+//
+// leaveCount is the fleet's count of Leave calls at the last poll. If that count has changed since, m itself may have
+// left, so enter does nothing and returns nil.
+func (m *membership) enter(ctx context.Context, leaveCount int64, interval time.Duration) error {
+	var wroteRow bool
 
 	// The statement has these steps:
 	//   - head advances the fleet's revision with a new tag ($3), and makes m ($2) the leader if there is none. It
@@ -55,11 +57,11 @@ func (m *membership) enter(ctx context.Context, leaves int64, interval time.Dura
 			ON CONFLICT (fleet, id) DO UPDATE SET keys = excluded.keys, healthy = true, evict_after = excluded.evict_after)` +
 			logChange("members", "ARRAY[$2]") + `
 		SELECT EXISTS (TABLE head) FROM here`,
-		args: []any{string(m.id), newTag(), leaves, strings.Join(m.keys, " "),
+		args: []any{string(m.id), newTag(), leaveCount, strings.Join(m.keys, " "),
 			(missedBeats * interval).Seconds(), m.config.Evict.Seconds()},
-		into: []any{&entered},
+		into: []any{&wroteRow},
 	})
-	if err == nil && entered {
+	if err == nil && wroteRow {
 		m.entered = true
 	}
 	return err

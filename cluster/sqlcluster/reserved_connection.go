@@ -181,16 +181,16 @@ func (p *pool) await(ctx context.Context, delay time.Duration) (*sql.Conn, error
 	return reserved, nil
 }
 
-// dial gets a connection from the *sql.DB. Unlike with db.Conn, an attempt to open a connection may continue after ctx
-// is done, so that a later statement can use it. Each statement still makes its own attempt, which may succeed while an
-// earlier one hangs.
+// dial gets a connection from the *sql.DB. If it has to open a new one, that attempt may outlive ctx, so that a later
+// statement can use the connection.
 func (p *pool) dial(ctx context.Context) (*sql.Conn, error) {
 	if p.db.Stats().Idle > 0 || p.full() {
-		// db.Conn will reuse a connection or wait for one, so there is no attempt to continue. It must obey ctx, since
+		// No new connection is needed or allowed, so db.Conn will reuse one or wait for one. It must obey ctx, since
 		// a driver may hang while it pings an idle connection to a dead host.
 		return p.db.Conn(ctx)
 	}
 
+	// Open a new connection. Each statement makes its own attempt, which may succeed while an earlier one hangs.
 	attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxDialTime)
 	done := make(chan dialResult, 1)
 	go func() {

@@ -88,19 +88,19 @@ func (u Use) rule() rule {
 		Ended:            {"Ended hook", 30 * time.Second, waitForIt, panicPropagates, serial},
 		NotifyFromOutbox: {"Notify hook", 30 * time.Second, waitForIt, panicPropagates, concurrent},
 
-		// The caller may still have to request a rollback.
+		// An overdue call is abandoned, because the caller may still have to request a rollback.
 		NotifyDirectly: {"Notify hook", 30 * time.Second, abandonLate, panicPropagates, concurrent},
 
-		// The caller can go on without an answer. These hooks only answer a question, so bad settings or data must not
-		// crash the server.
+		// An overdue call is abandoned, because the caller can go on without an answer. A panic becomes an error: these
+		// hooks only answer a question, so bad settings or data must not crash the server.
 		Startable: {"Startable hook", 10 * time.Second, abandonLate, panicIsError, concurrent},
 		Busy:      {"Busy hook", 2 * time.Second, abandonAtOnce, panicIsError, concurrent},
 		Checksum:  {"Checksum hook", limits.ChecksumTimeout / 2, abandonAtOnce, panicIsError, serial},
 
-		// No answer counts as a refusal, or leaves the last answer in force.
+		// An overdue call is abandoned. The caller then assumes a refusal, or keeps the last answer.
 		Readable: {"Readable hook", 10 * time.Second, abandonLate, panicPropagates, concurrent},
 
-		// This hook may block on the server's own lock for as long as the data are open.
+		// An overdue call is abandoned, because it may block on the server's own lock for as long as the data are open.
 		FormatOfOpenData: {"Format hook", 3 * time.Second, abandonAtOnce, panicIsFatal, skipped},
 
 		// An upgrade waits for these hooks, because it then copies the data or starts a second process on the data.
@@ -109,7 +109,8 @@ func (u Use) rule() rule {
 		Stop:      {"Stop hook", configured, waitForIt, panicPropagates, concurrent},
 		Release:   {"Release hook", unlimited, waitForIt, panicPropagates, concurrent},
 
-		// A binary that is rolled back may hang anywhere. A rolling restart also uses ForcedStop.
+		// An overdue call is abandoned, because a binary that is rolled back may hang anywhere. A rolling restart also
+		// uses ForcedStop.
 		ForcedDrain:        {"Drain hook", configured, abandonLate, panicPropagates, concurrent},
 		UndoForcedDrain:    {"undo function", 5 * time.Second, abandonLate, panicPropagates, concurrent},
 		ForcedStop:         {"Stop hook", configured, abandonLate, panicPropagates, concurrent},

@@ -76,8 +76,9 @@ func fullSignalSet() unix.Sigset_t {
 //go:nosplit
 //go:norace
 func forkAndCall(calls []uintptr) (pid uintptr, errno syscall.Errno) {
-	// Without flags, the child sends no SIGCHLD, which also hides it from an application that reaps all its children.
-	// Nor does it share memory: before Linux 5.16, a fatal SIGSYS would kill all processes that share it.
+	// The clone call gets no flags, for two reasons:
+	//   - The child then sends no SIGCHLD, which also hides it from an application that reaps all its children.
+	//   - The child then shares no memory. Before Linux 5.16, a fatal SIGSYS kills all processes that share memory.
 	pid, _, errno = syscall.RawSyscall6(unix.SYS_CLONE, 0, 0, 0, 0, 0, 0)
 	if errno != 0 || pid != 0 {
 		return pid, errno
@@ -95,6 +96,8 @@ func forkAndCall(calls []uintptr) (pid uintptr, errno syscall.Errno) {
 			code = 1
 		}
 	}
+
+	// The child must never return to the caller, even if the exit call fails.
 	for {
 		syscall.RawSyscall6(unix.SYS_EXIT_GROUP, code, 0, 0, 0, 0, 0)
 	}

@@ -44,9 +44,9 @@ func Environ() []string {
 	return merge(process.env, os.Environ(), process.clean)
 }
 
-// merge returns the environment initial, with the variables of the environment present added or overriding. An empty
-// value never overrides. If clean is set, present is ignored.
-func merge(initial, present []string, clean bool) []string {
+// merge combines two environments: it starts from initial, and applies the additions and changes found in current.
+// If clean is set, it ignores current.
+func merge(initial, current []string, clean bool) []string {
 	env := []string{}
 	position := map[string]int{} // in env, by name
 
@@ -61,12 +61,12 @@ func merge(initial, present []string, clean bool) []string {
 		return env
 	}
 
-	for _, entry := range present {
+	for _, entry := range current {
 		name, value, _ := strings.Cut(entry, "=")
 		if i, known := position[name]; !known {
 			position[name] = len(env)
 			env = append(env, entry)
-		} else if value != "" {
+		} else if value != "" { // an emptied variable keeps its initial value, just as a removed one does
 			env[i] = entry
 		}
 	}

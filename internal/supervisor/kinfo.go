@@ -7,8 +7,8 @@ import (
 	"encoding/binary"
 )
 
-// parseKinfo reads FreeBSD's struct kinfo_proc (sys/user.h), for which package unix has no
-// type. Its layout is a part of the ABI. It is built on Linux to be tested there.
+// parseKinfo reads FreeBSD's struct kinfo_proc (sys/user.h), for which package unix has no type. The offsets are fixed
+// by the ABI. This file is also built on Linux, so that its test can run there.
 func parseKinfo(b []byte, arch string) process {
 	var pidOffset, commOffset int // of ki_pid and ki_comm
 	switch arch {
@@ -38,7 +38,7 @@ func parseKinfo(b []byte, arch string) process {
 		terminal: word(7) != noDevice,
 	}
 	if p.name == "daemon" {
-		p.name = Daemon
+		p.name = Daemon // only on FreeBSD does that name mean a supervisor, so it gets a distinct one
 	}
 	return p
 }

@@ -86,13 +86,14 @@ func systemdOf(ctx context.Context, pid int) (Restarter, bool) {
 	}
 	name := "systemd (" + unit.Name + ")"
 
+	// The candidates for the unit's main process are pid and the scripts and init processes that wrap it.
 	candidates := mainProcessCandidates(pid)
 	childOfSystemd := slices.ContainsFunc(candidates, hasSystemdParent)
 
 	props, err := unit.Properties(ctx, "LoadState,MainPID")
 	if err != nil || props["LoadState"] != "loaded" {
 		// The unit cannot be inspected, for example because it is another user's. Assume that it runs pid if systemd
-		// is the parent of pid or of a wrapper.
+		// is the parent of a candidate.
 		return Restarter{Name: name, MayRestart: always}, childOfSystemd
 	}
 

@@ -64,9 +64,12 @@ func (c *call) beginInspection() *inspection {
 		return nil
 	}
 
-	alreadyClaimed := c.inspection != nil // a response begins a second time after an empty ReadFrom
-	newlyClaimed := c.claimForInspection()
-	if !alreadyClaimed && !newlyClaimed {
+	// After an empty ReadFrom, a response begins a second time, and may have an inspection from the first time.
+	hasInspection := c.inspection != nil
+
+	// Any other response is inspected only if one of its routes now claims it as a sample.
+	claimed := c.claimForInspection()
+	if !hasInspection && !claimed {
 		return nil
 	}
 

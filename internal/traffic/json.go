@@ -38,7 +38,9 @@ type scanner struct {
 // array share their keys. The text may be cut off, and the scan stops at a byte that is invalid in JSON. json.Decoder
 // is too slow for this, because it decodes every value.
 func scanJSON(text []byte) jsonScan {
-	s := scanner{open: []container{{}}} // open is the stack of objects and arrays, with a placeholder for the top level
+	// s.open is the stack of open objects and arrays. It begins with a placeholder for the top level.
+	// s.key is the key whose value is being read.
+	s := scanner{open: []container{{}}}
 	text = bytes.TrimPrefix(text, []byte("\uFEFF"))
 
 	for len(text) > 0 {
@@ -55,20 +57,20 @@ func scanJSON(text []byte) jsonScan {
 		case '}', ']':
 			s.leave()
 		case ',':
-			// s.key is the key whose value is being read. After a comma, it reverts to the key of the innermost
-			// container. If that container is an object, the next string is a new key.
-			s.key = s.inner().key
-			s.keyNext = s.inner().object
+			s.key = s.inner().key        // the item has ended, so the scan is back in the enclosing object or array
+			s.keyNext = s.inner().object // in an object, a new key follows the comma
 		case '"':
 			text = s.readString(text)
 		default:
 			// Any other byte must belong to a number, true or false.
 			if strings.IndexByte("0123456789+-.Etruefals", c) < 0 {
-				return s.jsonScan
+				return s.jsonScan // the text is not JSON from here on
 			}
 			s.add(s.key, HasValue)
 		}
 	}
+
+	// The scan has reached the end of the text. If the text was cut off, the cut is in the value of s.key.
 	s.lastKey = s.key
 	return s.jsonScan
 }
