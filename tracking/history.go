@@ -136,7 +136,7 @@ func (r Run) Ending() (Ending, bool) {
 	}
 
 	switch {
-	case r.Reason == reasons.Cancelled, r.wasCancelled():
+	case r.Reason == reasons.Cancelled, r.wasCancelled(): // a cancelled run may have failed with another Reason
 		ending.Result = EndCancelled
 		ending.CancelledBy = shorten(oneLine(r.CancelledBy))
 		const ofCancellation = true

@@ -40,7 +40,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 		report.Ready = true
 	} else {
 		report.Trouble = readyErr.Error()
-		report.Ready = o.health.Waived()
+		report.Ready = o.health.Waived() // a run that waives readiness must not wait for this member
 		report.ReadyTimedOut = errors.Is(readyErr, health.ErrTimedOut)
 	}
 
@@ -52,7 +52,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	}
 
 	report.OutputOf, report.Output = o.output.Get()
-	if o.fleet == nil {
+	if o.fleet == nil { // the members of a fleet do not report these two fields
 		report.Route = o.successor.Route()
 		report.Uptime = time.Since(o.started.At)
 	}
@@ -72,7 +72,7 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	}
 	report.Data = o.data.Status()
 
-	// The other fields describe the binary's file.
+	// The other fields describe the binary's file, so they stay empty if its path is unknown.
 	if o.started.Program.Path == "" {
 		return report, nil
 	}
@@ -86,7 +86,7 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 		installed, _ := o.binaries.InstalledDigest(ctx) // AtPath shows that it is missing or unreadable
 		report.Installed = string(installed)
 	}
-	return report, digestErr
+	return report, digestErr // even with an error, the report has all the fields that do not need the digest
 }
 
 // localReport returns the fields of a PeerReport that this process already knows, without querying anything.
@@ -151,7 +151,9 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 		return nil, err
 	}
 
+	// The leader attaches its traffic baseline to q. Store that, in case this member becomes the next leader.
 	o.successor.Answer(q)
+
 	if q.Progress {
 		if err := o.confirmProgress(ctx); err != nil {
 			return nil, record.Unavailable(err)

@@ -48,12 +48,15 @@ func (o *Orchestrator) cancelOrRemoveRun(ctx context.Context, opt UnstageOptions
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		cancelledID = ""
 		removed = false
+
+		// A run whose rollback is queued (GoesBack) is treated like one in progress.
 		if v.Run.Status == tracking.Working || v.Run.GoesBack() {
 			cancelledID = v.Run.ID
 			return cancelledRun(&v, opt), nil
 		}
 
 		next, err := removedRun(&v, opt.By)
+		// With the status None there is no run, and next at most drops the result of a rolling restart.
 		removed = next != nil && v.Run.Status != tracking.None
 		return next, err
 	})

@@ -44,13 +44,15 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 		return o.runAndServe(ctx, serve)
 	})
 	if joined && err == nil {
-		// A process joins its fleet only once, so the application needs a new process.
+		// This process has joined the fleet, but may use the data after all without a new binary. A process joins only
+		// once, so the application needs a new process.
 		err = c.restartUnchanged(context.WithoutCancel(ctx))
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: catch up with the fleet: %w", err)
 	}
 
+	// The application opens its data next, which may hang. An automatic rollback in that time needs the restart method.
 	c.Started.LeavesBy(c.Restart)
 	return nil
 }

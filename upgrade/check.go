@@ -63,8 +63,8 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 		return CheckReport{}, err
 	}
 
-	// An old archive that is only stored for a fleet starts no upgrade. ForSupply returns a ready report just for such
-	// an archive, which needs none of the other checks.
+	// A fleet may store an old archive just to supply its members. That starts no upgrade, so no other check applies.
+	// ForSupply sets report.Ready only in that case.
 	if report, err := o.checker.ForSupply(&view, opt); report.Ready || err != nil {
 		return report, err
 	}
@@ -78,15 +78,15 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	quorum := checkQuorum(&view, opt)
 	view = view.Without(opt.Forget)
 
-	// unchecked gives the reason for each member that has not checked its own machine.
-	report, unchecked, err := o.checkMemberMachines(ctx, &view, opt, unseen)
+	// whyNotChecked gives the reason for each member that has not checked its own machine.
+	report, whyNotChecked, err := o.checkMemberMachines(ctx, &view, opt, unseen)
 	if err != nil {
 		return CheckReport{}, err
 	}
 	report.Members = appendMemberBriefs(report.Members, &view)
 
 	// Add the checks of the cluster as a whole.
-	checks := slices.Concat(report.Checks, o.checkCluster(ctx, &view, quorum, unseen, unchecked))
+	checks := slices.Concat(report.Checks, o.checkCluster(ctx, &view, quorum, unseen, whyNotChecked))
 	if view.Fleet {
 		checks = append(checks, view.MembersServing())
 	}

@@ -16,6 +16,7 @@ import (
 func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
 	request decide.Launch) (tracking.Checked, error) {
 	if request.PauseAfter > 0 {
+		// A leader with an older library version would ignore this option.
 		if err := o.peers.RequirePauseAfter(ctx, v.Without(request.Forget)); err != nil {
 			return tracking.Checked{}, err
 		}
@@ -31,7 +32,7 @@ func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tra
 		return tracking.Checked{}, record.ErrRetry
 	}
 
-	// Notify the application if the new binary of an upgrade has failed its probe.
+	// An upgrade has probed its new binary. Refused notifies the application if that probe is what has failed.
 	if run.Kind != tracking.KindRollback {
 		o.events.Refused(ctx, &v.Run, err)
 	}
@@ -48,7 +49,8 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 
 	ownSummary, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
 	if skipsFailingMember(v, checks, run.Rules.Rollout) {
-		// This member fails a check. Return only the version, so that the run finds the failure again and skips it.
+		// This member fails a check, but the fleet can upgrade without it. A summary with a run ID would count as
+		// passed, so return only the version. The run then checks this member again, and skips it.
 		return tracking.Checked{Version: ownSummary.Version}, nil
 	}
 

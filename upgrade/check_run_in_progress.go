@@ -23,6 +23,8 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 		At:       v.Now,
 	}
 
+	// A halted fleet upgrades no member until an operator resumes it. That gets only a warning, so it must not hide a
+	// run in progress, which is a blocker.
 	if run.Fleet.Halted != "" && run.Status != tracking.Working {
 		waiting := v.Waiting()
 		check.Severity = Warning
@@ -31,6 +33,7 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 		check.Fix = Fix{Text: waiting.Do}
 		return check
 	}
+
 	if run.Restart.InProgress() {
 		check.Result = Fail
 		check.Title = "A " + situation.RestartName(run.Restart) + " is in progress."
@@ -43,9 +46,10 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 		check.Title = whyPasses
 		return check
 	}
+
 	remedy, blocks := blockingRunRemedy(run, opt)
 	if !blocks {
-		return check
+		return check // no run is in progress, and no upload competes with a staged archive
 	}
 
 	// The recorded run blocks the upgrade.

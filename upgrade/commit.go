@@ -37,6 +37,7 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 // committedRun returns the run of v, marked as committed by the operator by, or nil if the run is already committed. If
 // a member still observes the new binary, committedRun ends that observation and returns record.ErrRetry instead.
 func (o *Orchestrator) committedRun(ctx context.Context, v *decide.View, by string) (*tracking.Run, error) {
+	// askVersions also updates v with the running versions, which decide whether an earlier commit still counts.
 	reports := o.askVersions(ctx, v)
 	if v.Committed() {
 		return nil, nil

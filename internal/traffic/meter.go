@@ -181,7 +181,9 @@ func (m *Meter) Watch(v View, watched Routes) {
 
 	routes := m.routesToWatch(v, watched)
 
-	unmatched := newRoute() // counts the requests that match no route
+	// unmatched counts the requests that match no route. Prefixes means that the other process has an older library
+	// version, which judges requests only by their status.
+	unmatched := newRoute()
 	unmatched.byStatus = watched.Prefixes
 	unmatched.ignoreDelivery.Store(watched.IgnoreDelivery)
 
@@ -280,16 +282,16 @@ func (m *Meter) Request(name string) (done func(error)) {
 	begun := m.begin("", cleanName(name))
 	m.jobs.Add(1)
 
-	// Only the first call of done may count. A flag for that would cost a second allocation, so borrow a counter from
-	// a pool. The first call increments it, so later calls find another number, even if the counter has been reused.
-	ticket := m.tickets.Get().(*atomic.Uint64)
-	number := ticket.Load()
+	// A flag that marks the first call of done would cost a second allocation, so borrow a counter from a pool instead.
+	// The first call increments it. The counter only grows, so later calls see a change even after it is reused.
+	counter := m.tickets.Get().(*atomic.Uint64)
+	initial := counter.Load()
 	return func(err error) {
-		if !ticket.CompareAndSwap(number, number+1) {
+		if !counter.CompareAndSwap(initial, initial+1) {
 			// done has been called before.
 			return
 		}
-		m.tickets.Put(ticket)
+		m.tickets.Put(counter)
 		m.jobs.Add(-1)
 		begun.endJob(err)
 	}

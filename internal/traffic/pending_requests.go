@@ -58,9 +58,9 @@ func (p *pending) withdraw() {
 	}
 }
 
-// learn moves a successful request to a more specific route in the Meter's own table, and creates that route if
-// necessary. This is how the Meter discovers the application's endpoints. pattern is the router's pattern, or "".
-// framed means that the response has the media type of an RPC.
+// learn discovers the application's endpoints from a request with the result r. It may move the request to a more
+// specific route in the Meter's own table. pattern is the router's pattern, or "". framed means that the response has
+// the media type of an RPC.
 func (p *pending) learn(r result, pattern string, framed bool) {
 	currentRoute := p.routes[0] // table 0 is the Meter's own
 	if routePattern := currentRoute.pattern.Load(); routePattern != nil && *routePattern == pattern {
@@ -76,11 +76,12 @@ func (p *pending) learn(r result, pattern string, framed bool) {
 
 	rpc := p.isRPC(framed, unrouted, endpoint != "")
 	if rpc && !namesOneRPCMethod(endpoint) {
-		endpoint = "" // the request's path names the route instead
+		// A wildcard would put several RPC methods on one route, so the request's path names the route instead.
+		endpoint = ""
 	}
 
-	// Move a successful request if its endpoint or RPC method gives it a better name. Pass every unrouted request to
-	// move, which remembers the name of a failed one without creating a route.
+	// A request that has a route leaves it only if it has succeeded and has a better name. An unrouted request goes to
+	// move even if it has failed, so that its name is remembered.
 	hasBetterName := endpoint != "" || rpc
 	refines := hasBetterName && r.succeeded()
 	if unrouted || refines {
@@ -131,8 +132,8 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	}
 
 	if endpoint != "" {
-		// The next binary finds routes by method and path alone, so patterns such as /{id:[0-9]+} and /{name} have to
-		// share a route. Do not move the request if that lookup leads to another route.
+		// The next binary will look this request up by method and path alone, without the router's pattern. That lookup
+		// cannot tell /{id:[0-9]+} from /{name}, for example. If it finds another route, the request stays where it is.
 		if m.tables[0].Load().find(p.method, p.path) != to {
 			return
 		}

@@ -158,12 +158,14 @@ func (c *call) result(age time.Duration) result {
 		return byStatus
 	}
 
-	if c.expired { // the first write of an RPC has found its deadline passed
+	// An RPC can miss its deadline before any message in two ways: the handler writes too late, or the client gives up.
+	if c.expired { // the handler has written too late
 		return expired
 	}
-	if clientLeft && c.timedOut() {
+	if clientLeft && c.timedOut() { // the client has given up
 		return c.resultOfTimedOutRPC()
 	}
+
 	if byStatus == failed {
 		return c.resultOfFailureStatus()
 	}
@@ -179,7 +181,7 @@ func (c *call) result(age time.Duration) result {
 		return c.resultAfterClientLeft(byStatus)
 	}
 	if c.streams() && c.written > 0 && c.pastDeadline(age) {
-		return byStatus // the client's own timeout has ended the stream
+		return byStatus // the stream has sent messages, and then the client's own timeout has ended it
 	}
 	return c.resultOfDelivered(byStatus)
 }

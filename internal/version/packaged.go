@@ -42,11 +42,13 @@ func comparePackaged(a, b string) (order int, ok bool) {
 		return 0, false
 	}
 
+	// The order is uncertain unless dpkg and rpm both take the same version to be the older one.
 	order = x.compareAs(compareLikeDpkg, &y)
 	if order == 0 || order != x.compareAs(compareLikeRPM, &y) {
 		return 0, false
 	}
 
+	// These tools order even unrelated texts, so the versions themselves must confirm the result.
 	return order, confirmsPackageOrder(&x, &y, order)
 }
 
