@@ -41,10 +41,14 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.Logger = cutoff.Log(c.Logger)
 
-	// Stop and adaptiveConfirm depend on which limits the application has left unset, so set them before the defaults.
+	// The next two settings depend on which limits are unset, so they must precede setDefaultTimeouts.
 	if c.StopTimeout == 0 && c.Stop != nil {
+		// A server that hangs probably hangs in Stop too, so by default Stop then gets only a few seconds.
 		c.Stop = cutoff.ShortAfterHang(c.Stop)
 	}
+
+	// ConfirmTimeout adapts to the measured startup time, unless the application has chosen a limit. CatchUp runs
+	// before the application, so it cannot measure that time.
 	c.adaptiveConfirm = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.inCatchUp
 
 	c.setDefaultTimeouts()

@@ -56,10 +56,11 @@ func (c Config) withFeed() Config {
 	fromEnv := os.Getenv(variable)
 	upgradesDisabled := c.disabledBy != nil
 
-	// Note where the settings come from, before they are overwritten. Disabled upgrades override the application's feed
-	// just as the environment does.
+	// Note where the settings come from, before they are overwritten.
 	c.feedDir = c.resolveFeedDir()
 	c.feedBuiltIn = c.Feed != ""
+
+	// A later check must not blame the build for a missing feed if the environment or disabled upgrades are the cause.
 	c.feedFromEnv = fromEnv != "" || upgradesDisabled
 
 	c.Feed = plaintext.Value(cmp.Or(fromEnv, c.Feed))

@@ -56,6 +56,7 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 
 	saved := started.Journal.Now().Fleet
 	if wasMember := saved.Seen != ""; wasMember {
+		// The fleet's tables have existed before. Missing tables now mean an outage, which new ones would hide.
 		c.forbidNewTables(started.Identity.Product)
 	}
 

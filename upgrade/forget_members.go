@@ -28,8 +28,8 @@ func (o *Orchestrator) exclude(ctx context.Context, callerView decide.View, opt 
 	})
 }
 
-// attemptExclude returns the run in v without the members in opt.Forget, or nil if there is nothing to write. It also
-// excludes them in the stored plan, which leaders of every library version obey. The run's list is only for display.
+// attemptExclude excludes the members in opt.Forget from the run in v. It returns the run to write, or nil if there is
+// nothing to write.
 func (o *Orchestrator) attemptExclude(ctx context.Context, v decide.View, opt RetryOptions) (*tracking.Run, error) {
 	if v.Run.Status != tracking.Working {
 		return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
@@ -52,6 +52,8 @@ func (o *Orchestrator) attemptExclude(ctx context.Context, v decide.View, opt Re
 		return &failed, nil
 	}
 
+	// The run lists the excluded members only for display. Leaders of every library version obey the stored plan, so
+	// update both.
 	next := v.ExcludeMembers(ids, allowOutage, opt.By)
 	err := o.record.ExcludeInPlan(ctx, v.Run.ID, ids, allowOutage)
 	return &next, err

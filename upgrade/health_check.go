@@ -10,10 +10,12 @@ import (
 // Healthy returns nil if this member should receive clients. Use it for a load balancer's health check; frequent calls
 // share one call of [Config.Ready].
 //
-// It returns an error before [Orchestrator.Run] has begun, once its context is done, and while the Ready hook fails. The
-// error is a [*Refusal] with the reason Drained during this member's [Orchestrator.Drain], and Outdated if the binary is
-// too old for the shared data of its fleet. In any other cluster, the reason is CatchingUp until this process has first
-// reached the state of a leader.
+// It returns an error before [Orchestrator.Run] has begun, once the context of Run is done, and while the Ready hook
+// fails. It returns a [*Refusal] for these reasons:
+//
+//	Drained     this member's Drain is in effect
+//	Outdated    in a fleet: the binary is too old for the shared data
+//	CatchingUp  outside a fleet: this process has not yet reached the state of a leader for the first time
 func (o *Orchestrator) Healthy(ctx context.Context) error {
 	if err := o.life.ShuttingDown(); err != nil {
 		return err
@@ -24,8 +26,10 @@ func (o *Orchestrator) Healthy(ctx context.Context) error {
 	}
 
 	if o.fleet != nil {
-		// An application that calls Healthy would notice that its binary is outdated, so no check needs to warn of that.
+		// A pre-upgrade check warns if nothing would take an outdated member out of service. The caller of Healthy
+		// does that, so turn the warning off.
 		o.started.Gate.Used.Store(true)
+
 		if err := o.fleet.InService(); err != nil {
 			return err
 		}

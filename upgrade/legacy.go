@@ -23,7 +23,7 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 	}
 
 	staged, err := o.Stage(ctx, body, opt)
-	if err != nil || staged.Stored {
+	if err != nil || staged.Stored { // a fleet may store an archive without staging it, which leaves nothing to start
 		return staged, err
 	}
 
@@ -32,7 +32,7 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 		return staged, nil
 	}
 
-	// A failed request must not leave its archive staged.
+	// The start has failed, so remove the archive. One that was already staged before this call stays.
 	if !staged.Already {
 		if err := o.Unstage(context.WithoutCancel(ctx), UnstageOptions{By: opt.By}); err != nil {
 			o.c.Logger.Warn("cannot unstage an archive that could not be started", "error", err)

@@ -73,6 +73,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	localReport := o.ownAlarms()
 	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&localReport)...)
 
+	// NotServing and MinAvailable are defined only for a fleet. A drain takes precedence over any other reason.
 	if o.fleet != nil {
 		s.NotServing, s.MinAvailable = o.fleet.NotServing()
 		if o.rolling.Drained() {

@@ -85,7 +85,8 @@ func (o *Orchestrator) stopWhenReplaced(ctx context.Context, onRollback, onHandO
 func (o *Orchestrator) finishRun(ctx context.Context, loopErr error) error {
 	o.turn.AwaitCommitted()
 
-	// If an automatic rollback has stopped the loop, wait for it to replace this process.
+	// A loop that ends without an error may have been stopped by an automatic rollback. Park then waits for the
+	// rollback to replace this process. Otherwise it returns nil at once.
 	fatal := loopErr
 	if fatal == nil {
 		fatal = o.shutdown.Park(ctx)
@@ -204,7 +205,8 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		// After a failure, the cached record cannot be trusted.
 		lostRace := errors.Is(err, tracking.ErrConflict)
 		if lostRace {
-			reader.InvalidateOwn() // Invalidate would make a leader reread every report
+			// Only the keys that this member writes are in doubt, so a leader need not reread every report.
+			reader.InvalidateOwn()
 		} else {
 			reader.Invalidate()
 		}
@@ -344,7 +346,8 @@ func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (ev
 	o.updateSnapshot(v)
 	o.turn.CollectOutput(ctx, v)
 
-	// Work that a rolling restart has cut short is reported by that restart, so it must come before ReportCuts.
+	// Both calls report work that the last restart has cut short, but only the first caller gets that information. A
+	// rolling restart must report its own, so it goes first.
 	restartUnproven := o.rolling.Observe(ctx, v)
 	o.turn.ReportCuts(ctx)
 
@@ -353,12 +356,14 @@ func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (ev
 		o.fleet.Observe(v)
 	}
 
+	// The leader keeps the history. AddToHistory ignores a run that has not ended.
 	if v.Run.Status != tracking.None && v.Leads() {
 		o.record.AddToHistory(ctx, &v.Run)
 	}
 	eventsDue = o.events.Observe(ctx, v)
 	o.staging.CancelObsolete(&v.Run)
 
+	// RecordRead may release the old process of a hand-over, so it is called only if that process may go.
 	if !oldProcessMustStandBy(v, restartUnproven) {
 		o.trial.RecordRead()
 	}

@@ -92,14 +92,14 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 	if run.Kind == tracking.KindRollback {
 		var err error
 		if v.Run.Status == tracking.None {
-			// While nothing is staged, a member may still lack this library. So ask them all, as an upload does.
+			// No upload has checked that all members respond and can read the record, so check that now.
 			const noSpaceNeeded = 0
 			err = o.peers.RequireAnswer(ctx, v.Without(request.Forget), noSpaceNeeded)
 		}
 		return run, archive.Verified{}, err
 	}
 
-	// This is an upgrade. Its release must be valid and trusted, but the run is filled in either way.
+	// This is an upgrade, so its release must be valid and trusted. A failure is returned at the end.
 	release, releaseErr := o.staging.Release(ctx, &v.Run)
 	if releaseErr == nil {
 		releaseErr = o.trust.Admit(&v.Run, release)
@@ -117,6 +117,8 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 // v, a new rollback, or the staged upgrade.
 func (o *Orchestrator) draftRequestedRun(v *decide.View, request decide.Launch) tracking.Run {
 	old := &v.Run
+
+	// Requesting a failed rollback again, with the same target, counts as a retry.
 	continuesRollback := request.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
 
 	var run tracking.Run

@@ -97,6 +97,8 @@ func New(c Config) (*Orchestrator, error) {
 	}
 	started := c.Started.ensureGuard()
 	if c.Fleet == nil {
+		// Without a fleet's database, a packaged server records NoWayBack in StoreDir. UseDir fails if such a record
+		// bars this binary.
 		if err := started.UseDir(context.Background(), c.StoreDir); err != nil {
 			return nil, err
 		}

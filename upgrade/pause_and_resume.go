@@ -90,10 +90,13 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 			return true
 		}
 
+		// The run is not paused. The only hold left to end is the wait for a busy member.
 		waiting := run.WaitsFor()
 		if waiting == nil || waiting.Reason != reasons.MemberBusy {
 			return false
 		}
+
+		// Skip the busy check for the rest of the run.
 		run.Overrides = decide.Union(run.Overrides, []string{api.CheckBusy})
 		run.Waiting = nil
 		run.Add(v.Now, "", "run.resumed", "resumed"+decide.By(opt.By)+"; busy members are no longer waited for")
@@ -185,10 +188,11 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 
 // requirePausable returns a refusal unless run, a draft of the run in v, can be paused or resumed.
 func requirePausable(v *decide.View, run *tracking.Run) error {
-	// A rollback may be in progress beside a drain, and can then be paused.
-	besideDrain := run.Status == tracking.Working && v.Holder() != ""
+	// A drain is recorded as a restart, which cannot be paused. But a rollback may run while a drain holds a member,
+	// and that rollback can be paused.
+	rollbackDuringDrain := run.Status == tracking.Working && v.Holder() != ""
 	switch {
-	case run.Restart.InProgress() && !besideDrain:
+	case run.Restart.InProgress() && !rollbackDuringDrain:
 		return &Refusal{Kind: Conflict, Reason: reasons.RestartInProgress,
 			Message: "a " + situation.RestartName(run.Restart) + " is in progress, and cannot be paused or resumed",
 			Remedy:  "wait, or cancel it"}

@@ -98,8 +98,11 @@ func (p *planner) describeRelease() {
 
 	if release != nil {
 		p.report.To = release.Manifest.Version
+
+		// An archive without a manifest names no version. If it is the archive of the recorded run, an earlier start
+		// may have probed the version.
 		if p.report.To == "" && p.view.Run.Archive.Sums == string(release.Sums) {
-			p.report.To = p.view.RunVersion() // an earlier start has probed the version
+			p.report.To = p.view.RunVersion()
 		}
 		p.report.ID = p.o.plan(p.view, *release, p.rules.Rollout).ID
 	}
@@ -224,6 +227,8 @@ func (p *planner) describeClusterTrials(ctx context.Context) []string {
 // describeAnalysis reports how the new binary is judged in its trial, and how it is observed afterwards.
 func (p *planner) describeAnalysis(ctx context.Context) {
 	o := p.o
+
+	// Canary analysis takes place if some member gets a turn, and the canary check is not skipped.
 	analyzed := len(p.pending) > 0 && !slices.Contains(o.checker.Skipped(p.view, p.opt), api.CheckCanary)
 	if analyzed {
 		trials := o.canary.DescribeTrials(canary.TrialPlan{
@@ -235,6 +240,7 @@ func (p *planner) describeAnalysis(ctx context.Context) {
 		p.report.Cost = append(p.report.Cost, trials...)
 	}
 
+	// An analyzed release is observed after the run even if it has no bake time.
 	bakeTime := cmp.Or(p.opt.BakeTime, o.c.BakeTime)
 	if bakeTime > 0 || analyzed {
 		observation := bake.Plan{

@@ -33,15 +33,17 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 		Baked:            guard.BackFromBake(),
 	})
 
-	// If this binary was restored because its successor failed in the bake time, but cannot read the data, undo that
-	// rollback.
+	// A failure in the bake time has restored this older binary, but it cannot read the data. Reinstall the newer one.
 	if guard.BackFromBake() && errors.Is(err, datafiles.ErrUnreadable) {
 		return errors.Join(err, guard.UndoBakeFailure(err))
 	}
+
+	// Only a binary on trial can be rolled back because of its data.
 	if !onTrial {
 		return err
 	}
 
+	// Roll back if err means that this binary cannot start. Any other result, including nil, is returned unchanged.
 	return s.withdrawForData(err)
 }
 

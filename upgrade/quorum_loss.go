@@ -33,14 +33,14 @@ type outage struct {
 	roll     rollCall
 }
 
-// awaitOutage surveys the cluster until it finds an outage. It returns nil once ctx is done, or if a survey finds
-// nothing after readFailed was closed.
+// awaitOutage surveys the cluster while the caller reads the record, and returns the first outage that it finds. The
+// caller closes readFailed if its read fails. The result is nil if ctx is done, or if no outage explains that failure.
 func (o *Orchestrator) awaitOutage(ctx context.Context, readFailed <-chan struct{}) *outage {
 	for pause := surveyAfter; ; pause = surveyPause {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-readFailed:
+		case <-readFailed: // look for the cause at once
 		case <-time.After(pause):
 		}
 
@@ -52,7 +52,8 @@ func (o *Orchestrator) awaitOutage(ctx context.Context, readFailed <-chan struct
 			return found
 		}
 
-		// The cluster works, so a read that has failed is reported with its own error.
+		// There is no outage. If the read has failed, the caller reports the read's own error. If the read is still
+		// waiting, survey again.
 		select {
 		case <-readFailed:
 			return nil
@@ -97,6 +98,8 @@ func (o *Orchestrator) survey(ctx context.Context) *outage {
 		// The cluster needs no quorum, so the store or the membership itself has failed.
 		return &outage{cause: errors.Join(storeErr, roll.listErr), roll: roll}
 	}
+
+	// The members are known and need a quorum, but too few of them have answered.
 	return &outage{noQuorum: true, roll: roll}
 }
 
@@ -129,11 +132,7 @@ type rollCall struct {
 	undecided bool
 }
 
-// callRoll finds out which members are up. It asks the membership and the members themselves, until a quorum has
-// answered or ctx is done.
-//
-// The membership alone is not enough: it may fail on a member that is cut off, and may report all members as unhealthy
-// during an election.
+// callRoll finds out which members are up. It repeats its requests until a quorum has answered or ctx is done.
 func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 	roll := rollCall{
 		members:  o.lastSeen().members,
@@ -141,8 +140,10 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 		reports:  map[cluster.MemberID]PeerReport{},
 	}
 
-	everListed := false // the membership has responded at least once
+	everListed := false // the cluster backend has listed the members at least once
 	for {
+		// The cluster backend's list (the membership) may fail on a member that is cut off, and may show all members
+		// as unhealthy during an election. So each member is also asked directly.
 		listedMembers, err := o.askMembersAndMembership(ctx, &roll)
 
 		if err == nil {
@@ -150,7 +151,8 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 			roll.setMembers(listedMembers) // also clears roll.listErr
 			roll.undecided = o.cannotJudge(listedMembers)
 		} else if !everListed && roll.listErr == nil {
-			roll.listErr = err // the first error of a membership that has never responded
+			// Only a backend that has never responded counts as failed. Keep its first error.
+			roll.listErr = err
 		}
 
 		if roll.hasQuorum() {

@@ -43,10 +43,6 @@ func (o *Orchestrator) observeOwn(ctx context.Context) (decide.View, error) {
 }
 
 // observeBy calls read for a view of the shared record, and adds the local state of this member's components.
-//
-// Each component fills its fields of View.Local under its own lock, so the view is not atomic. That is safe because
-// only the loop acts on Local. Outside the loop only staging changes its fields, and those need not agree with any
-// other component's.
 func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context) (decide.View, error)) (decide.View, error) {
 	v, err := read(ctx)
 	if err != nil {
@@ -64,6 +60,9 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	o.remember(&v)
 	v.Now = time.Now().UTC()
 
+	// Each component fills its fields of v.Local under its own lock, so the result is not atomic. That is safe:
+	//   - Only the control loop acts on v.Local.
+	//   - Only staging changes its state outside that loop, and its fields do not depend on the others.
 	o.staging.Observe(&v)
 	o.turn.Observe(&v)
 	v.Local.OldProcessRunning = len(o.old.Running()) > 0

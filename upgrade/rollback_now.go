@@ -33,7 +33,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (st
 }
 
 // attemptRollbackNow handles a request to cancel the upgrade in v and roll back. It returns the run to write, if any,
-// and the ID for the operator: newID if it queues a rollback, or "" if an ordinary rollback has to start instead.
+// and the run ID for the operator. That ID is "" if an ordinary rollback has to start instead.
 func (o *Orchestrator) attemptRollbackNow(ctx context.Context, v *decide.View, newID string,
 	opt RollbackOptions) (next *tracking.Run, id string, err error) {
 	run := &v.Run
@@ -43,13 +43,16 @@ func (o *Orchestrator) attemptRollbackNow(ctx context.Context, v *decide.View, n
 
 	notStarted := run.Status == tracking.Staging || run.Status == tracking.Staged
 	switch {
-	case run.GoesBack(): // a repeated request changes nothing
+	case run.GoesBack():
+		// A rollback is queued already, so a repeated request only gets its ID.
 		return nil, run.Back.Run, requireTarget(opt.To, run.Back.To)
 
-	case run.Kind == tracking.KindRollback || notStarted: // there is no upgrade to cancel
+	case run.Kind == tracking.KindRollback || notStarted:
+		// There is no upgrade to cancel.
 		return nil, "", nil
 
-	case run.Status == tracking.Working || run.Wish == tracking.Cancel: // the upgrade is in progress
+	case run.Status == tracking.Working || run.Wish == tracking.Cancel:
+		// The upgrade is in progress or is still being cancelled, so the rollback has to wait for its end.
 		next, err = o.queueRollback(ctx, v, newID, opt)
 		if err != nil {
 			return nil, "", err
@@ -112,10 +115,12 @@ func (o *Orchestrator) queueRollback(ctx context.Context, v *decide.View, id str
 		return nil, err
 	}
 
-	// An earlier cancellation keeps its own note.
+	// The operator's note explains the cancellation of the upgrade, unless an earlier request has cancelled it.
 	if upgrade.Wish != tracking.Cancel {
 		next.SetNote(tracking.RunNote{Of: upgrade.ID, By: opt.By, Cancel: true, Note: opt.Note})
 	}
+
+	// The same note always explains the rollback.
 	next.SetNote(tracking.RunNote{Of: id, By: opt.By, Note: opt.Note})
 	return &next, nil
 }

@@ -23,14 +23,16 @@ import (
 // when that upgrade has ended with any result. The request is stored in the record, so neither the caller nor this
 // process has to keep running. Repeating it changes nothing.
 //
-// The restored binaries are observed, and an alarm may hold the run: see docs/reference/rollbacks.md. Naming the version
-// that a held rollback was leaving cancels that rollback, and returns to that version. It stays cancelled if a member
-// then refuses.
+// The restored binaries are observed, and an alarm may hold the run: see docs/reference/rollbacks.md. To reverse a held
+// rollback, set opt.To to the version that it was leaving. Rollback cancels the held run first, and then returns the
+// members to that version. The held run stays cancelled even if a member refuses to return.
 //
 // If there is a target, a rolling restart is cancelled before the members are checked. Rollback waits up to 40 seconds
-// for a member that is restarting. A member whose absence [Orchestrator.Drain] has reserved counts as down, and is left
-// out. If the others cannot roll back without it, the refusal is Drained, and the next drain leaves a minute in which to
-// repeat the rollback.
+// for a member that is restarting.
+//
+// A member that has been granted an [Orchestrator.Drain] counts as down, and is left out. If the others cannot roll
+// back without it, the refusal is Drained. You then have a minute after that member's return to repeat the rollback,
+// before another drain may begin.
 //
 // # Refusals
 //
@@ -70,6 +72,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 		return "", err
 	}
 	if opt.Now {
+		// An empty ID without an error means that there is no upgrade to cancel, so an ordinary rollback follows.
 		if id, err := o.rollbackNow(ctx, opt); id != "" || err != nil {
 			return id, err
 		}
@@ -124,11 +127,13 @@ func repeatsRollback(run *tracking.Run, wanted string) bool {
 	return run.Status == tracking.Finished && (wanted == "" || wanted == run.Archive.Version)
 }
 
-// admitRepeatedRollback decides on a request that repeats the rollback in v, which is in progress or has finished. It
-// reports done if no new run is needed. A repetition cannot change the options of that rollback.
+// admitRepeatedRollback decides on a request that repeats the rollback in v, which is in progress or has finished. An
+// error refuses the request. Without an error, done means that no new run is needed.
 func (o *Orchestrator) admitRepeatedRollback(ctx context.Context, v *decide.View,
 	opt RollbackOptions) (done bool, err error) {
 	run := &v.Run
+
+	// A repetition cannot add the restoring of data to the recorded rollback.
 	if opt.RestoreData && !run.Rules.RestoreData {
 		return false, &Refusal{Kind: Conflict, Reason: reasons.RolledBack,
 			Message: fmt.Sprintf("the rollback %s was started without the copy of the data", run.ID),
@@ -136,6 +141,7 @@ func (o *Orchestrator) admitRepeatedRollback(ctx context.Context, v *decide.View
 				"run this command on the machine of each member: put-back --restore-data"}
 	}
 
+	// A rollback in progress satisfies the request, provided that the target and the waves are the same.
 	if run.Status == tracking.Working {
 		if err := requireTarget(opt.To, v.RollbackPlan().To); err != nil {
 			return true, err
@@ -143,10 +149,12 @@ func (o *Orchestrator) admitRepeatedRollback(ctx context.Context, v *decide.View
 		return true, requireSameRollout(run, opt.Rollout)
 	}
 
-	// The rollback has finished.
+	// Here the rollback has finished. After a commit, no further rollback is allowed.
 	if v.Committed() {
 		return false, refuseRollbackAfterCommit(run)
 	}
+
+	// Nothing is left to do while all members still run the target.
 	if v.AllOnTarget(opt.Forget) {
 		return true, nil
 	}
@@ -169,16 +177,20 @@ func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions)
 	if opt.To == "" {
 		return nil
 	}
+
+	// An invalid request must not cancel anything.
 	if err := validateOptions(opt.Skip, opt.Rollout); err != nil {
 		return err
 	}
 
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		// If the recorded run goes from a version to the same one, naming that version repeats the run.
 		reverses := opt.To == v.Run.From && opt.To != v.Run.Archive.Version
 		if !v.HeldRollback() || !reverses {
 			return nil, nil
 		}
 
+		// End the pause, and end the run as cancelled.
 		run := v.Draft()
 		run.Wish = tracking.Go
 		run.CancelledBy = opt.By
@@ -214,7 +226,8 @@ func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 		return run
 	}
 
-	// The recorded run installed nothing that is still running, so ask the journal which run has installed this binary.
+	// The recorded run did not install the undone version. The journal names the run of this member's last
+	// installation. That run is the undone one if its binary still runs here, and has the undone version.
 	installed := o.started.Journal.Now().Target()
 	if installed != nil && string(installed.New) == v.Local.Digest && v.Local.Version == undoneVersion {
 		run.RollbackOf = installed.Run
