@@ -20,8 +20,10 @@ import (
 
 // Stage reads a release archive from body, verifies it, and returns once every member has fetched and verified it. It
 // installs nothing; call [Orchestrator.Start] for that. The archive replaces a run that has ended, or the staged run
-// that opt.Replace names. Staging the same archive again succeeds. If its upgrade has finished and every member runs
-// it, that changes nothing, and Start returns the finished run.
+// that opt.Replace names.
+//
+// Staging the same archive again succeeds. If the upgrade to that archive has finished and every member runs it, Stage
+// changes nothing, and Start returns the finished run.
 //
 // If a member is slow or becomes unreachable, Stage fails after [Config.StageTimeout]. The members keep fetching, and
 // staging the same archive again waits for them.
@@ -47,8 +49,8 @@ import (
 // With opt.FetchByWave, Stage returns once the archive is in the fleet's store. Staging it again without that option
 // makes every member fetch it.
 //
-// A fleet also accepts the signed archive of its target or rollback target if a member would refuse it as a downgrade.
-// The archive is then stored but not staged: see [api.Staged.Stored].
+// A fleet may need the archive of its target or rollback target, although a member would refuse it as a downgrade.
+// Stage accepts such an archive if it is signed, and stores it without staging it: see [api.Staged.Stored].
 func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
 	if err := o.life.AwaitRunning(); err != nil {
 		return Staged{}, err
@@ -101,27 +103,30 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	return o.stageStored(ctx, view, upload, digest, opt)
 }
 
-// stageStored verifies an upload that is in the local store under digest, and stages it or supplies it to the fleet. It
-// deletes the local archive again unless a run needs it.
+// stageStored verifies and stages an upload that is in the local store under digest. It deletes the local archive again
+// unless a run needs it.
 func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *staging.Upload, digest archive.Digest,
 	opt StageOptions) (Staged, error) {
-	// A supply is an older archive that fleet members need to catch up or roll back. It starts no upgrade. For any
-	// other upload, both results are nil.
-	supply, invalidSupply := upload.VerifySupply(ctx, &v)
+	// An upload may be a supply: an older archive that fleet members need to catch up or roll back.
+	supply, verifyErr := upload.VerifySupply(ctx, &v)
+
+	// Every member may run this archive already. The upload then succeeds, even if the verification has failed.
 	if already := o.installed(ctx, &v, digest); already != nil {
-		return *already, nil // every member runs this archive, so even an invalid supply is no error
+		return *already, nil
 	}
-	if supply != nil { // the fleet stores the archive, so the local copy is not needed
+
+	// A valid supply starts no upgrade. The fleet stores it, so the local copy is not needed.
+	if supply != nil {
 		err := o.fleet.Supply(ctx, staging.Describe(digest, *supply), opt.By)
 		o.deleteUnstagedUpload(ctx, upload)
 		return Staged{Release: *supply, Stored: true}, suggestOtherMember(&v, err)
 	}
-	if invalidSupply != nil {
+	if verifyErr != nil { // the upload is a supply, but an invalid one
 		o.deleteUnstagedUpload(ctx, upload)
-		return Staged{}, suggestOtherMember(&v, invalidSupply)
+		return Staged{}, suggestOtherMember(&v, verifyErr)
 	}
 
-	// This is an ordinary upload.
+	// The upload is no supply, so it is staged for an upgrade.
 	staged, err := o.publish(ctx, v, upload, digest, opt)
 	if err != nil {
 		o.deleteUnstagedUpload(ctx, upload)
@@ -160,10 +165,11 @@ func (o *Orchestrator) stageAgain(ctx context.Context, v *decide.View, opt Stage
 	run := &v.Run
 	started := run.Status == tracking.Working
 
-	// Before the start, an upload without FetchByWave makes every member fetch the archive now.
-	byWave := v.FetchesByWave()
-	if byWave && !opt.FetchByWave && !started {
-		byWave = false
+	// The first upload may have deferred each member's download until its wave. If this upload does not ask for that,
+	// and the run has not started, every member downloads the archive now.
+	downloadsDeferred := v.FetchesByWave()
+	if downloadsDeferred && !opt.FetchByWave && !started {
+		downloadsDeferred = false
 		if err := o.stageFully(ctx, run.ID); err != nil {
 			return nil, err
 		}
@@ -181,7 +187,7 @@ func (o *Orchestrator) stageAgain(ctx context.Context, v *decide.View, opt Stage
 			return nil, err
 		}
 	}
-	return &Staged{Run: run.ID, Release: verified.Release(), Already: true, FetchByWave: byWave}, nil
+	return &Staged{Run: run.ID, Release: verified.Release(), Already: true, FetchByWave: downloadsDeferred}, nil
 }
 
 // installed describes the archive with digest d if an upgrade to it has finished and every member runs it, so that
@@ -287,13 +293,15 @@ func (o *Orchestrator) awaitStaged(ctx context.Context, id string) error {
 		return err // success, or a failure that is not about space
 	}
 
-	// An archive is staged on every member or on none, so remove the run if it is still staging.
+	// A member lacks the space. An archive is staged on every member or on none, so the run has to be removed.
 	stagedMeanwhile := false
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		// The run may have been replaced or have left the staging state meanwhile. Then there is nothing to remove.
 		if v.Run.ID != id || v.Run.Status != tracking.Staging {
 			stagedMeanwhile = v.Run.ID == id && v.Run.Status == tracking.Staged
 			return nil, nil
 		}
+
 		removed := v.Tombstone("the upload, since " + noSpace.Member + " has no room for it").Run
 		return &removed, nil
 	})

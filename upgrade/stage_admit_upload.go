@@ -95,18 +95,23 @@ func replaces(run string, r *tracking.Run) bool {
 // a refusal. If the recorded run has to end first, makeWayForUpload ends it and returns record.ErrRetry.
 func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d archive.Digest, opt StageOptions) error {
 	run := &v.Run
-	if run.Restart.InProgress() {
+	if run.Restart.InProgress() { // a rolling restart or a drain has to end first
 		return v.Restarting()
 	}
 
+	// A different release may replace an upgrade that has left no member in service.
 	if v.Replaceable() && string(d) != run.Archive.Digest {
 		return o.abandonForUpload(ctx, v, opt.By)
 	}
 
+	// A cancellation has to finish first, and so does a rollback that is queued behind it.
 	cancelling := run.Status == tracking.Working && run.Wish == tracking.Cancel
 	if cancelling || run.GoesBack() {
 		return refuseCancelling(run)
 	}
+
+	// Another upload may have staged an archive since this upload was admitted.
+	// That archive stays, unless the operator has asked to replace its run.
 	if holdsArchive(run) && !replaces(opt.Replace, run) {
 		return &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
 			Message: decide.Title(run.Archive) + " was staged at the same time",

@@ -39,26 +39,26 @@ func (o *Orchestrator) admitStart(ctx context.Context, v decide.View, opt StartO
 			Message: "the archive is still being staged", Remedy: "wait until the status is staged"}
 
 	case tracking.Working:
-		if isRollback {
+		if isRollback { // an upgrade has to wait until the rollback has ended
 			return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 				Message: fmt.Sprintf("run %s is rolling back to %s", run.ID, run.Archive.Version),
 				Remedy:  "wait until it has ended, or cancel it"}
 		}
 
-		// A repeated request may exclude more members, but cannot change the waves.
+		// The upgrade is in progress, so this request is a repetition. It must not change the waves.
 		if err := requireSameRollout(run, opt.Rollout); err != nil {
 			return false, err
 		}
-		if len(opt.Forget) > 0 {
+		if len(opt.Forget) > 0 { // a repeated request may exclude more members
 			return true, o.exclude(ctx, v, RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
 		}
 		return true, nil
 
 	case tracking.Finished:
-		if isRollback {
+		if isRollback { // a finished rollback leaves no upgrade to start
 			return false, nothingStaged("stage an archive first")
 		}
-		return true, nil
+		return true, nil // the upgrade has finished, so this request is a repetition
 
 	case tracking.Failed:
 		return false, &Refusal{Kind: Conflict, Reason: reasons.RunFailed,

@@ -41,10 +41,12 @@ func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, admit 
 
 	launcher := &launcher{o: o, admit: admit, unseenDeadline: time.Now().Add(peer.UnseenFor)}
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		// Each attempt gets a fresh copy of the request, since a drain may end in between.
+		// An attempt adjusts its own copy of the request, so the next one starts afresh if a drain has ended meanwhile.
 		return launcher.attempt(ctx, v, request)
 	})
-	if err != nil || launcher.result.newID == "" { // no run has started: the request has failed, or is a repetition
+
+	// No run has started if the request has failed, or if it only repeats an earlier request.
+	if err != nil || launcher.result.newID == "" {
 		return launcher.result.existingID, err
 	}
 
@@ -108,20 +110,20 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 		return nil, err
 	}
 
-	// Find the members that respond, although the membership still reports them as unhealthy.
+	// The membership may be slow to notice a recovery. A member is unseen if it responds but still counts as unhealthy.
 	unseen := l.o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 
-	// The members that the upload has excluded stay excluded at the start, unless they are healthy by now.
+	// Members that the operator excluded when staging stay excluded, unless they are healthy by now.
 	startsStaged := v.Run.Status == tracking.Staged
 	if startsStaged {
 		request.Forget = decide.Union(request.Forget, withoutHealthy(&v, v.Run.Forgotten))
 	}
 	if err := v.Startable(request); err != nil {
-		// If the obstacle is members that only seem unhealthy, retry until the membership has noticed them.
+		// Unseen members may be the obstacle. In that case the attempt is repeated, to give the membership time.
 		return nil, l.retryIfUnseen(ctx, &v, unseen, err)
 	}
 
-	// The checks that the upload has skipped are skipped at the start too.
+	// Checks that the operator skipped when staging stay skipped.
 	if startsStaged {
 		request.Skip = decide.Union(request.Skip, v.Run.Overrides)
 	}
@@ -137,19 +139,20 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 // attemptRollback returns the run that starts or retries a rollback in the state v, or nil if there is nothing to
 // write.
 func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
-	// admit needs the target of the rollback, which depends on the binaries that the members run and keep.
+	// Ask the members for their versions first, because admit derives the target of the rollback from them.
 	reports := l.o.askVersions(ctx, &v)
 	if done, err := l.admit(v); done || err != nil {
 		l.result.existingID = v.Run.ID
 		return nil, err
 	}
 
-	// Cancel a rolling restart, or a drain that has not reserved the absence of a member yet.
+	// A rollback cancels a rolling restart or drain, and then tries again.
+	// Only a drain that has reserved a member's absence is left to continue. That member is the holder.
 	if v.Run.Restart.InProgress() && v.Holder() == "" {
 		return nil, l.preemptRestart(ctx, request.By)
 	}
 
-	// Unlike a repeated request, a new rollback needs the answers of the members.
+	// The rollback is a new one. Its target could be wrong if a healthy member has not reported its version.
 	if err := requireVersions(&v, reports, request.Forget); err != nil {
 		return nil, err
 	}
@@ -209,8 +212,8 @@ func (l *launcher) retryIfUnseen(ctx context.Context, v *decide.View, unseen []s
 // unseenRetry is how often a request looks whether the membership has noticed a member that has just returned.
 const unseenRetry = peer.UnseenFor / 24
 
-// begin plans and checks the requested run, and returns it in the Working state for the caller to write. That one value
-// holds all options, so the options of two concurrent requests are never mixed.
+// begin plans and checks the requested run, and returns it in the Working state for the caller to write. The run holds
+// all options of the request, so a single write stores them, and concurrent requests cannot mix their options.
 func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decide.Launch) (tracking.Run, error) {
 	run, release, err := o.newRun(ctx, v, *request)
 	if err != nil {

@@ -90,6 +90,8 @@ func (o *Orchestrator) runStatus(v *decide.View) Status {
 		Unsigned:       o.c.AllowUnsigned && !o.started.Journal.Now().Signed,
 	}
 
+	// Clients need to know of a long Stop hook, because this member may be unreachable while it stops.
+	// That applies only to a restart without overlap, in which no other process serves meanwhile.
 	hasLongStop := o.c.Stop != nil && o.c.StopTimeout > defaultStopTimeout
 	if hasLongStop && !o.c.Restart.Overlaps {
 		status.StopTimeout = o.c.StopTimeout
@@ -100,8 +102,10 @@ func (o *Orchestrator) runStatus(v *decide.View) Status {
 
 	if run.ID != "" {
 		status.Run = v.StatusRun()
-		status.Run.Troubled = run.Troubled == run.ID
-		if wasCancelled(run) { // even if it also failed
+		status.Run.Troubled = run.Troubled == run.ID // the record marks a troubled run with that run's own ID
+
+		// A cancelled run is shown as cancelled even if it also failed.
+		if wasCancelled(run) {
 			status.Run.Result = decide.NilIfEmpty("cancelled")
 		}
 	}

@@ -51,6 +51,7 @@ func (o *Orchestrator) leave(ctx context.Context) {
 	asking, stopAsking := context.WithTimeout(ctx, leaveAskTimeout)
 	defer stopAsking()
 
+	// Without other known members, there is no cluster to prepare.
 	members, err := o.c.Cluster.Members(asking)
 	if err != nil || len(members) < 2 {
 		return
@@ -69,7 +70,9 @@ func (o *Orchestrator) leave(ctx context.Context) {
 	if cost := v.CostOfStop(); cost != "" {
 		o.c.Logger.Warn("stop.unsafe", "member", o.self, "text", cost+"; to stop members safely, run drain first")
 	}
-	if v.Leads() && !v.Fleet { // a fleet's backend passes leadership on when the member leaves
+
+	// A cluster's leader has to resign. In a fleet, the backend passes leadership on when the member leaves.
+	if v.Leads() && !v.Fleet {
 		o.successor.Resign(ctx, members, replies)
 	}
 }

@@ -51,10 +51,11 @@ func requireSameRollout(r *tracking.Run, asked tracking.Rollout) error {
 // operator. opt identifies the release. It returns nil if rules has no rollout settings.
 func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules tracking.Rules, opt CheckOptions,
 	plan PlanReport, pending []PlanStep) *api.Waves {
-	var due []string
+	// Members that the operator excludes take no part in the waves.
+	var included []string
 	for _, step := range pending {
 		if !slices.Contains(opt.Forget, step.Member) {
-			due = append(due, step.Member)
+			included = append(included, step.Member)
 		}
 	}
 	v = v.Without(opt.Forget)
@@ -65,14 +66,18 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	if wantsWaves {
 		whySerial = o.whyPlanIsSerial(ctx, &v, opt, plan.To)
 	}
-	waves := v.PlanWaves(rules, due, whySerial)
+	waves := v.PlanWaves(rules, included, whySerial)
 
-	notStaged := opt.Head != nil
+	// The waves may upgrade several members at once, which the release has to support.
+	// That support is unknown until the release is staged, so the operator gets a note.
+	notStaged := opt.Head != nil // a head describes an archive that has not been uploaded
 	if wantsWaves && notStaged && waves != nil && waves.AtOnce > 1 {
 		note := "one member at a time if " + plan.To + " does not support waves; this is known once it is staged"
 		waves.Notes = append(waves.Notes, note)
 	}
-	if rules.Rollout.FetchByWave { // this is a rollout setting, so waves is not nil
+
+	// FetchByWave is a rollout setting, so waves is not nil if it is set.
+	if rules.Rollout.FetchByWave {
 		waves.Notes = append(waves.Notes, fetchNote(&v, opt))
 	}
 	return waves

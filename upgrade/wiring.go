@@ -127,6 +127,9 @@ func (o *Orchestrator) buildFiles(machine precheck.Machine, store tracking.Store
 	o.data = turn.NewData(c.Started.data, o.started)
 
 	o.trust = staging.Trust{Configured: c.policy(o.started), Journal: o.started.Journal}
+
+	// Only a fleet shares a store of archives, and only its members roll back by installing an older archive.
+	// The versions on disk limit how old that archive may be.
 	var openShared func(context.Context, archive.Digest) (io.ReadCloser, error)
 	if o.fleet != nil {
 		o.trust.OnDisk = o.binaries.OnDisk
@@ -400,9 +403,9 @@ func gainedCapabilities(s *guard.Started) capabilities.Set {
 	return s.Privileges.Expected(s.Program.Path) & s.Privileges.Attainable
 }
 
-// withMeasurements adds the sources of traffic and resource data to analysis, the settings for canary analysis. If the
-// application skips canary analysis, it disables the traffic meter and adds nothing.
+// withMeasurements returns analysis with its sources of traffic and resource data added.
 func (c Config) withMeasurements(analysis canary.Config) canary.Config {
+	// An application that skips canary analysis needs no measurements.
 	if slices.Contains(c.SkipChecks, api.CheckCanary) {
 		if meter := c.Restart.Traffic; meter != nil {
 			meter.Disable()
@@ -410,15 +413,18 @@ func (c Config) withMeasurements(analysis canary.Config) canary.Config {
 		return analysis
 	}
 
+	// Outside a fleet, a leader's traffic may differ from a follower's, so the analysis has to know who leads.
 	if c.Fleet == nil {
 		analysis.Cluster = c.Cluster
 	}
+
 	analysis.Meter = c.Restart.Traffic
 	if slices.Contains(c.SkipChecks, api.CheckResponseContent) {
 		analysis.Meter.DisableInspection()
 	}
 
-	if analysis.Started.Booted { // otherwise the server shares its process, as in a test
+	// Resource usage is measured per process. Only a booted server has its process to itself; in a test it may not.
+	if analysis.Started.Booted {
 		analysis.Usage = traffic.ReadUsage
 	}
 	return analysis

@@ -148,7 +148,7 @@ func (s *Server) begin() (*framework, error) {
 }
 
 // run implements Run and Start. It connects the registered stop functions to both restart and shutdown, and then
-// serves. If framework is not nil, it also receives the result.
+// serves. framework is nil unless Main is in use.
 func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	ctx, unregister := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer unregister()
@@ -157,6 +157,8 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	for _, serve := range s.servers {
 		app.Servers = append(app.Servers, func() error { return serve(ctx) })
 	}
+
+	// Main waits for the result of run. The framework counts as a server, so that its return begins the shutdown.
 	if framework != nil {
 		defer func() { framework.result <- err }()
 		app.Servers = append(app.Servers, framework.asServer(ctx))
@@ -169,7 +171,7 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	stopTracking := s.trackShutdown(ctx, &config.Upgrade.Stop)
 	defer stopTracking()
 
-	if len(s.stops) == 0 {
+	if len(s.stops) == 0 { // the service always calls Shutdown, even if there is nothing to stop
 		app.Shutdown = func(context.Context) error { return nil }
 	} else {
 		s.connectStops(ctx, config, &app)

@@ -50,9 +50,12 @@ func (s *Server) connectStops(runCtx context.Context, config *service.Config, ap
 
 	// Before a restart, the stop functions precede the application's Stop hook.
 	config.Upgrade.Stop = beforeRestart(stopAll, config.Upgrade.Stop)
+
+	// If requests hang, the stop probably hangs too. An application without a StopTimeout gets a short limit for that.
 	if config.Upgrade.StopTimeout == 0 {
 		config.Upgrade.Stop = cutoff.ShortAfterHang(config.Upgrade.Stop)
 	}
+
 	fitIntoLease(&config.Upgrade)
 
 	// At shutdown, the stop functions run too, but a timeout is only logged.

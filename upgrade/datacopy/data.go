@@ -118,8 +118,8 @@ func (d *Data) Prepare(started *upgrade.Started) error {
 func (d *Data) Attach(c *upgrade.Config) {
 	files := d.files()
 
-	// The Drain hook creates the file for a copy, and the Stop hook fills it. The data can be copied only after the
-	// application's own Stop hook has closed it, so without that hook no file is needed.
+	// A copy is made after the application's Stop hook has closed the data. If the application also has a Drain hook,
+	// the file for that copy is created earlier, before the drain.
 	if c.Drain != nil && c.Stop != nil {
 		c.Drain = d.wrapDrain(c.Drain)
 	}
