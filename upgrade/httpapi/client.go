@@ -302,8 +302,8 @@ func (c *Client) addURLCredentials(r *http.Request, from string) {
 	}
 }
 
-// checkAPIResponse returns an error unless answer, from the server at from, is a successful response of the API. It
-// returns answer too, if that is a success or has an error status.
+// checkAPIResponse returns answer, and an error unless answer is a successful response of the API. from is the
+// server's base URL. For a redirect or an unusable body, the returned response is empty.
 func checkAPIResponse(answer response, from string) (response, error) {
 	contentType := answer.header.Get("Content-Type")
 	mediaType, _, _ := mime.ParseMediaType(contentType)

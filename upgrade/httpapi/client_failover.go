@@ -150,8 +150,8 @@ func (a *failover) send(server string) {
 	}()
 }
 
-// await collects the responses of the pending servers until one of them ends the failover, and returns that outcome
-// with final set. It returns earlier, without an outcome, once enough reports true or limit, if not 0, has passed.
+// await collects the responses of the pending servers. If one ends the failover, await returns it with final set.
+// It stops without an outcome when enough reports true, or when limit has passed. A limit of 0 means no limit.
 func (a *failover) await(enough func() bool, limit time.Duration) (_ outcome, final bool) {
 	var timeout <-chan time.Time
 	if limit > 0 {
@@ -199,9 +199,10 @@ func (a *failover) settle(result outcome) (_ outcome, final bool) {
 		return result, true
 	}
 
-	// The error is temporary. Keep the first error of the round, but replace a connection failure, because an error
-	// response is more informative.
+	// The error is temporary, so the client turns to another server.
 	a.c.moveOnFrom(result.server)
+
+	// The round records its first error. A recorded connection failure says little, so any later error replaces it.
 	if a.roundErr == nil || unreachable(a.roundErr) {
 		a.roundErr = result.err
 	}

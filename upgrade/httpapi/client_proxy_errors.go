@@ -19,6 +19,7 @@ import (
 // decodeError converts a response with a status of 400 or above to an error. from is the server's base URL.
 func decodeError(status int, header http.Header, body []byte, isJSON bool, from string) error {
 	var sent Error
+	// A JSON body with messages is an error in the API's own format.
 	if isJSON && json.Unmarshal(body, &sent) == nil && len(sent.Messages) > 0 {
 		return apiError(status, &sent)
 	}
@@ -30,6 +31,7 @@ func decodeError(status int, header http.Header, body []byte, isJSON bool, from 
 
 	// Any other response comes from something in front of the server.
 	detail := fmt.Sprintf("HTTP %d %s", status, http.StatusText(status))
+	// The body is quoted unless it repeats the status text, as a standard error page does.
 	if text := excerptOf(body); text != "" && !strings.Contains(text, http.StatusText(status)) {
 		detail += ", " + text
 	}
@@ -47,8 +49,10 @@ func decodeError(status int, header http.Header, body []byte, isJSON bool, from 
 func apiError(status int, sent *Error) error {
 	kind := api.Kind(sent.Type)
 	if !knownKind(kind) {
+		// The type names no kind that this client knows, so the HTTP status decides.
 		kind = kindOf(status)
 		if kind == "" {
+			// No kind fits the status either, as with an internal error of the server.
 			sent.Code = status
 			return sent
 		}

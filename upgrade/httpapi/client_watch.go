@@ -181,8 +181,8 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 	req := request{method: http.MethodGet, path: statusPath, query: statusQuery()}
 	req.timeout = backoff.Delay(w.servers.round, statusTime, min(w.c.timeout, 256*statusTime))
 
-	// After an outage, request the full status without waiting: EventBack should come promptly, and the last status
-	// came from the member that was lost.
+	// A long poll needs an ETag. During an outage, the watch requests the full status instead: EventBack should come
+	// promptly, and the ETag came from the member that was lost.
 	inOutage := !w.outageStart.IsZero()
 	if w.etag != "" && !inOutage {
 		req.header = map[string]string{
@@ -194,7 +194,7 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 
 	answer, err := w.c.exchange(ctx, server, req)
 	if refusal := refusalOf(err); refusal != nil && refusal.Reason == ReasonTooManyWaiting {
-		// This is not an outage: the server refuses only if nothing has changed.
+		// The server has no room for another long poll. It says so only if nothing has changed, so this is no outage.
 		return nil, wait.For(ctx, busyRetry+retryDelay(0))
 	}
 	if err != nil || answer.status == http.StatusNotModified {
@@ -226,7 +226,7 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 
 	w.attempt++
 
-	// Remember a lost quorum until the end of the round.
+	// A lost quorum explains the errors of the other servers, so the watch keeps it to report at the end of the round.
 	var refusal *api.Refusal
 	if errors.As(err, &refusal) && refusal.Reason == reasons.NoQuorum {
 		w.noQuorum = err
@@ -235,6 +235,7 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 		return nil // try the next server immediately
 	}
 
+	// Every server has failed in this round.
 	return w.backOff(ctx, server, w.takeRoundError(err))
 }
 
@@ -286,9 +287,11 @@ func (w *watch) backOff(ctx context.Context, server string, err error) error {
 	round := w.servers.round
 	outage := time.Since(w.outageStart)
 	neverAnswered := w.status == nil
+	// A watch that has never had a status gives up after the client's usual number of retries.
 	if neverAnswered && round >= w.c.retries {
 		return err
 	}
+	// Every watch gives up once the outage has used up its patience.
 	if outage >= w.patience {
 		return fmt.Errorf("httpapi: watch: no usable server for %v: %w", outage.Round(time.Second), err)
 	}
@@ -317,7 +320,7 @@ func (w *watch) handleResponse(ctx context.Context, server string, status *api.S
 
 	if outageEnds {
 		back := w.endOutage(server, status)
-		if hadStatus { // otherwise no EventLost was yielded
+		if hadStatus { // EventBack pairs with EventLost, which only a watch with a status has yielded
 			if err := w.emit(back); err != nil {
 				return err
 			}
@@ -329,6 +332,7 @@ func (w *watch) handleResponse(ctx context.Context, server string, status *api.S
 		}
 	}
 
+	// A poll was useful if it brought news, ended an outage, or took so long that the watch cannot spin.
 	if newer || outageEnds || took > 500*time.Millisecond {
 		w.pauseAfterUsefulPoll(ctx, status)
 		return nil
@@ -396,10 +400,12 @@ func (w *watch) endOutage(server string, status *api.Status) Event {
 // emitChanges yields the lines of the event log in s that the caller has not seen, and a status event if newer is set.
 // It returns errStop if the watched run has ended, and a refusal if another run has replaced it.
 func (w *watch) emitChanges(s *api.Status, newer bool) error {
+	// The watch of a rolling restart follows no run.
 	if w.restart != nil {
 		return w.emitRestart(s.RollingRestart)
 	}
 
+	// The record holds only one run, so another ID means that the watched run has been replaced.
 	if s.Run != nil && s.Run.ID != w.run {
 		return &api.Refusal{Kind: api.NotFound, Reason: ReasonRunReplaced,
 			Message: fmt.Sprintf("run %s is no longer in the record; it holds run %s, which is %s",
@@ -407,6 +413,7 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 			Remedy: "Check the status: it shows the run that is on record."}
 	}
 
+	// The status "none" means that the record holds no run, so nothing is left to watch.
 	over := s.Status == "none" || s.Status == string(tracking.Finished) || s.Status == string(tracking.Failed)
 	if err := w.emitUnseenLines(&s.Transcript); err != nil {
 		return err

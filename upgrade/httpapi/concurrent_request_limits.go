@@ -135,17 +135,18 @@ func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, e
 	for ctx.Err() == nil {
 		// Join the read that has not begun yet. If there is none, this caller performs it.
 		s.mu.Lock()
-		last := s.last
-		first := s.next == nil
-		if first {
+		previous := s.last
+		performs := s.next == nil
+		if performs {
 			s.next = &reading[T]{done: make(chan struct{})}
 		}
 		shared := s.next
 		s.mu.Unlock()
-		if first {
-			return s.run(ctx, shared, last, read)
+		if performs {
+			return s.run(ctx, shared, previous, read)
 		}
 
+		// Another caller performs the read, so this one waits for the result.
 		select {
 		case <-shared.done:
 			if shared.valid {
@@ -164,24 +165,27 @@ func (s *sharedRead[T]) run(ctx context.Context, pending, previous *reading[T],
 	read func(context.Context) (T, error)) (T, error) {
 	defer close(pending.done)
 
+	// A gap between two reads limits the load.
 	if previous != nil {
 		s.awaitGap(ctx, previous)
 	}
 
-	// Close the pending read to new callers, so that no result predates its request.
+	// No more callers may join, because a caller must not get a result that predates its request.
 	s.mu.Lock()
 	s.next = nil
 	pending.err = ctx.Err()
-	if pending.err == nil { // the read begins now, and the next one measures its gap from here
+	if pending.err == nil {
+		// This caller is not cancelled, so the read begins now. The next read measures its gap from here.
 		s.last = pending
 		pending.began = time.Now()
 	}
 	s.mu.Unlock()
 
-	// Read without the lock, unless this caller was cancelled before the read began.
+	// The read itself runs without the lock. A caller that was cancelled beforehand skips it.
 	if pending.err == nil {
 		pending.value, pending.err = read(ctx)
-		pending.valid = ctx.Err() == nil // the other callers use only a valid result, and otherwise read again
+		// If this caller was cancelled meanwhile, the other callers ignore the result and read again.
+		pending.valid = ctx.Err() == nil
 	}
 	return pending.value, pending.err
 }

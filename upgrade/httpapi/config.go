@@ -222,16 +222,18 @@ func New(c Config) (*Handler, error) {
 		checking:  make(slots, runningChecks),
 	}
 
-	// Fill in the defaults.
+	// Without a MaxUpload, the upload limit grows with the Upgrader's own archive limit, if it reports one.
 	h.followsMaxArchive = c.MaxUpload == 0 && maxArchive(c.Upgrader) > 0
 	h.c.MaxUpload = cmp.Or(c.MaxUpload, max(DefaultMaxUpload, maxArchive(c.Upgrader)))
+
+	// Fill in the other defaults.
 	h.c.UploadIdle = cmp.Or(c.UploadIdle, DefaultUploadIdle)
 	h.c.UploadTotal = cmp.Or(c.UploadTotal, DefaultUploadTotal)
 	h.c.Challenge = cmp.Or(c.Challenge, "Bearer")
 	if h.log == nil {
 		h.log = discard{}
 	} else {
-		h.log = cutoff.Log(h.log)
+		h.log = cutoff.Log(h.log) // a blocked logger must not stall a request
 	}
 
 	for _, origin := range c.Origins {

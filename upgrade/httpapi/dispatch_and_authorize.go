@@ -131,7 +131,7 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 		rep = h.refuse(res, h.errorFor(r, err))
 		h.logFailure(r, rep.status, err)
 	}
-	rep.read = c.body
+	rep.read = c.body // ServeHTTP needs the reader to discard any unread rest of the request body
 	return rep
 }
 
@@ -297,6 +297,7 @@ func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 	}
 	w.WriteHeader(rep.status)
 
+	// A reply has either a stream (rep.send) or bytes in memory (rep.body). A HEAD request gets neither.
 	if r.Method != http.MethodHead && rep.send != nil {
 		h.stream(w, r, rep.send)
 	}

@@ -26,13 +26,14 @@ func (h *Handler) history(c *call) (reply, error) {
 	}
 
 	return h.read(c, func(ctx context.Context, group *readers) (reply, string, error) {
+		// Concurrent callers of one group share one read, and so one redaction.
 		runs, err := group.history.do(ctx, func(ctx context.Context) ([]tracking.Ending, error) {
-			runs, err := past.History(ctx)
-			runs = append([]tracking.Ending{}, runs...) // an empty history is [] in JSON, not null
+			endings, err := past.History(ctx)
+			endings = append([]tracking.Ending{}, endings...) // an empty history is [] in JSON, not null
 			if !group.mayRun {
-				runs = edited(runs, redactEnding)
+				endings = edited(endings, redactEnding)
 			}
-			return runs, err
+			return endings, err
 		})
 		if err != nil {
 			return reply{}, "", err

@@ -41,8 +41,9 @@ func (h *Handler) decode(c *call, limit int64, v any, keys keyPolicy) error {
 	if body.err != nil {
 		return body.err // more specific than the decoder's error
 	}
+	// A request without a Content-Length (want < 0) may turn out to have no body. That is accepted, and v stays as is.
 	if errors.Is(err, io.EOF) && body.n == 0 && body.want < 0 {
-		return nil // an empty body of unknown length
+		return nil
 	}
 	return &api.Refusal{Kind: api.Invalid, Reason: ReasonBadRequest,
 		Message: "the body is not the JSON expected here", Remedy: readDocs, Err: err}

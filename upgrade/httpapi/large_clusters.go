@@ -38,7 +38,8 @@ func foldChecks(r api.CheckReport) []api.Check {
 	var checks []api.Check
 	folded := map[string]bool{}
 	for _, c := range r.Checks {
-		// Keep a check that needs attention, and every check of a member that has passed none on its own machine.
+		// A check that needs attention stays visible. The folded entry reports a pass on the member's own machine, so a
+		// member without such a pass keeps all its checks.
 		needsAttention := c.Result == api.Fail || c.Result == api.Skipped
 		if needsAttention || passed[c.Member] == 0 {
 			checks = append(checks, c)

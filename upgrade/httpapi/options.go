@@ -25,7 +25,8 @@ type inputs struct {
 // rejectUnknownInputs returns an error if the request has a query parameter or body that is not allowed. Ignoring it
 // would be unsafe, because a misspelled option may have been meant to limit an upgrade.
 func (h *Handler) rejectUnknownInputs(c *call, allowed inputs) error {
-	query, err := url.ParseQuery(c.r.URL.RawQuery) // URL.Query would drop "waves=5%"
+	// ParseQuery reports a malformed parameter such as "waves=5%", which URL.Query would silently drop.
+	query, err := url.ParseQuery(c.r.URL.RawQuery)
 	if err != nil {
 		return badRequest("the query cannot be read: %v; write %% as %%25, and ; as %%3B", err)
 	}
@@ -44,9 +45,9 @@ func (h *Handler) rejectUnknownInputs(c *call, allowed inputs) error {
 	}
 
 	if allowed.body {
-		return nil
+		return nil // the route validates its body itself
 	}
-	// Decoding into an empty struct refuses every key.
+	// This route takes no body. Decoding into an empty struct refuses every key.
 	return h.options(c, new(struct{}))
 }
 
@@ -61,10 +62,11 @@ type queryRules struct {
 // in the body instead.
 func (in inputs) queryRules() queryRules {
 	rules := queryRules{
-		known:      slices.Clip(in.query), // shared between requests, so append must copy
-		repeatable: map[string]bool{"sha256": true},
+		known:      slices.Clip(in.query),           // shared between requests, so append must copy
+		repeatable: map[string]bool{"sha256": true}, // an upload may declare its digest more than once
 		bodyKeys:   map[string]string{},
 	}
+	// POST latest takes a version in its body. The version is no run option, so it is added separately.
 	if in.scope == rollout.Latest {
 		rules.bodyKeys["version"] = "version"
 	}
@@ -77,7 +79,8 @@ func (in inputs) queryRules() queryRules {
 			rules.known = append(rules.known, option.Param)
 			rules.repeatable[option.Param] = option.List != nil
 		case option.Body&in.scope != 0:
-			// This option belongs in the body. If a query has it under either name, the error suggests its key.
+			// This option belongs in the body. A caller may put its parameter, flag or JSON key in the query by
+			// mistake. The error then suggests the JSON key.
 			rules.bodyKeys[cmp.Or(option.Param, option.Flag)] = option.Key
 			rules.bodyKeys[option.Key] = option.Key
 		}

@@ -35,9 +35,10 @@ func (h *Handler) peerBlob(c *call) (reply, error) {
 	wanted := c.r.Header.Get("Range")
 	offset, length, isRange := parseRange(wanted, size)
 	if !isRange {
-		return rep, nil
+		return rep, nil // without a usable Range header, the member gets the whole archive
 	}
 
+	// An empty range selects no byte of the archive, so it cannot be satisfied.
 	if length == 0 {
 		blob.close()
 		refused := h.refuse(upgradeResource(nil), &api.Refusal{Kind: api.Invalid, Reason: ReasonRange,
@@ -107,8 +108,9 @@ func (s *streamBody) close() { s.src.Close() }
 // stream copies s to the response. On failure it aborts the connection, which is the only way left to signal an error.
 func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *streamBody) {
 	rc := http.NewResponseController(w)
-	// The timeouts of the server or a middleware are meant for short responses. Even the read timeout would cancel the
-	// request's context, because net/http keeps reading to detect a disconnect.
+
+	// The read timeout of the server or a middleware is meant for short requests. It would cancel this download,
+	// because net/http keeps reading the connection to detect a disconnect.
 	_ = rc.SetReadDeadline(time.Time{})
 
 	var draining <-chan struct{}
@@ -119,6 +121,7 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *streamBody) 
 
 	src := sched.Yielding(io.LimitReader(s.src, s.size))
 	n, err := io.Copy(w, &streamReader{src: src, rc: rc, draining: draining})
+	// io.Copy reports no error if the archive ends early.
 	if err == nil && n < s.size {
 		err = io.ErrUnexpectedEOF
 	}
@@ -127,6 +130,8 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *streamBody) 
 			"path", r.URL.Path, "remote", r.RemoteAddr, "sent", n, "of", s.size, "error", err)
 		panic(http.ErrAbortHandler)
 	}
+
+	// The streamReader has set a write deadline at each read. The finished download needs none.
 	_ = rc.SetWriteDeadline(time.Time{})
 }
 

@@ -35,6 +35,7 @@ func (h *Handler) status(c *call) (reply, error) {
 	}
 
 	rep, err := h.read(c, show)
+	// A member that cannot reach the record responds with the error and a stale status together.
 	if stale := asStale(err); stale != nil {
 		return h.staleReply(c.r, stale), nil
 	}

@@ -105,12 +105,15 @@ func redactRefusal(refusal *api.Refusal) *api.Refusal {
 
 	switch {
 	case len(refusal.Checks) > 0:
+		// The texts may quote what the checks have found. The remedy comes from a check that is already redacted.
 		brief.Message = summary(refusal.Member, reasons.PrerequisiteFailed)
 		brief.Remedy = brief.Checks[0].Fix.Text
 	case refusal.Kind == api.NoSpace:
+		// The texts may describe the server's disk.
 		brief.Message = summary(refusal.Member, reasons.NoSpace)
 		brief.Remedy = redactedNotice
 	default:
+		// Any other refusal keeps its texts, without the paths.
 		brief.Message = situation.WithoutPaths(refusal.Message)
 		brief.Remedy = situation.WithoutPaths(refusal.Remedy)
 	}
@@ -183,7 +186,7 @@ func redactStatus(s api.Status) api.Status {
 	s.RollingRestart = redactRestart(s.RollingRestart)
 	s.Members = edited(s.Members, redactMember)
 	s.Alarms = edited(s.Alarms, func(alarm *api.Alarm) {
-		if alarm.Source == situation.AlarmBake {
+		if alarm.Source == situation.AlarmBake { // the text of a failure in the bake time may quote an error
 			alarm.Text = redactedNotice
 		}
 	})
@@ -246,7 +249,8 @@ func redactRestart(restart *tracking.Restart) *tracking.Restart {
 		member = turn.Member
 	}
 
-	// Any result with a reason is replaced, because a cancellation may quote an error too.
+	// A result with a reason may quote an error, even if the restart was only cancelled. The reason's summary replaces
+	// it. Without a reason, the summary is empty and the result stays.
 	if brief := summary(member, restart.Reason); brief != "" {
 		shown.Result = brief
 	}
@@ -268,6 +272,7 @@ func redactMember(m *api.StatusMember) {
 		m.Behind = redactedNotice
 	}
 
+	// A message that may quote an error is replaced by the summary of its reason.
 	reason := orEmpty(m.Reason)
 	if m.Message != nil && !situation.QuotesNoError(reason) {
 		message := summary("", reason)
@@ -282,7 +287,7 @@ func redactMember(m *api.StatusMember) {
 		hidePath := func(file *api.DataFile) { file.Path = "" }
 		m.Data = &api.StatusData{
 			Outcome:           data.Outcome,
-			Text:              data.Outcome,
+			Text:              data.Outcome, // the bare outcome replaces its description
 			Copies:            edited(data.Copies, hidePath),
 			Aside:             edited(data.Aside, hidePath),
 			Replicated:        data.Replicated,
