@@ -138,10 +138,12 @@ func (b *body) Read(p []byte) (int, error) {
 		return 0, b.err
 	case err == nil:
 		return n, nil
-	case errors.Is(err, io.EOF) && b.n >= b.want: // want is negative if the length is unknown
+	case errors.Is(err, io.EOF) && b.n >= b.want:
+		// The body is complete. If the client has announced no length, want is negative, so any length is enough.
 		b.markEOF()
 		return n, io.EOF
 	default:
+		// The read has failed, or the body has ended before its announced length.
 		b.err = b.truncatedError(err)
 		return n, b.err
 	}

@@ -14,7 +14,7 @@ func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 	inRun := m.runInProgress(bake)
 	toSave := m.collectSpent(bake, elapsed, inRun) // 0 until enough time has passed to be worth a write
 
-	newLapses := time.Now().Add(bake.Time + limits.MaxDowntime).UTC()
+	latestEnd := time.Now().Add(bake.Time + limits.MaxDowntime).UTC() // holds even if the server is down from now on
 	serving := m.c.Started.Observed() && !m.leaving()
 	m.edit(bake, func(b *journal.Bake) {
 		// If the next start finds Running still set, it counts a crash.
@@ -22,14 +22,16 @@ func (m *Monitor) countDown(bake journal.Bake, elapsed time.Duration) {
 			b.Running = true
 		}
 
-		if inRun || b.IsWatch() { // a watch is an observation without a bake time
-			postponeLapse(b, newLapses)
+		// No observation may expire during the upgrade. A watch, which is an observation without a bake time, also
+		// must not expire while the server is up.
+		if inRun || b.IsWatch() {
+			postponeLapse(b, latestEnd)
 		}
 
-		if inRun && !b.IsWatch() { // the whole bake time is still ahead
-			b.Left = b.Time
+		if inRun && !b.IsWatch() {
+			b.Left = b.Time // the bake time begins only after the upgrade, so all of it is left
 		} else {
-			b.Left -= toSave
+			b.Left -= toSave // the upgrade is over, or this is a watch
 		}
 	})
 }
@@ -46,7 +48,7 @@ func postponeLapse(b *journal.Bake, newEnd time.Time) {
 // the sum and starts again; until then it returns 0. No time counts while inRun, that is, during the upgrade.
 func (m *Monitor) collectSpent(bake journal.Bake, elapsed time.Duration, inRun bool) (toSave time.Duration) {
 	saveAfter := min(bake.Time/10, time.Minute)
-	if bake.IsWatch() {
+	if bake.IsWatch() { // a watch has a Time of zero, which would cause a write on every tick
 		saveAfter = time.Minute
 	}
 

@@ -128,21 +128,20 @@ func (m *Monitor) hasStayedHealthy() bool {
 // means that the process has been healthy for MinHealthy, or that a rolling restart has confirmed it.
 func (m *Monitor) noteHealth(before journal.Bake, proven bool) {
 	started := m.c.Started
-	recovered := time.Since(started.At) >= limits.ObservationTime
-	healthy := proven && !m.leaving()
+	upLongEnough := time.Since(started.At) >= limits.ObservationTime
+	healthy := proven && !m.leaving() // a process that is about to exit on request does not count
 
 	m.edit(before, func(b *journal.Bake) {
-		// A healthy process that has not left for a rolling restart shows that the settings work. From now on, its exit
-		// counts as a crash.
-		leftForRestart := b.Restarted == started.BootID
+		// A rolling restart may change the settings, so only a process after the restart can show that they work.
+		leftForRestart := b.Restarted == started.BootID // this is still the process from before the restart
 		if healthy && !leftForRestart {
-			b.Running = true
+			b.Running = true // from now on, an exit counts as a crash
 			b.Recovering = false
 			b.Restarted = ""
 			b.Process = started.ProcessID
 		}
 
-		if recovered { // this ends the crash alarm
+		if upLongEnough { // the binary has recovered from any crashes, so their alarm ends
 			b.Crashing = false
 		}
 	})

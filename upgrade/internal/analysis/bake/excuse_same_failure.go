@@ -117,24 +117,24 @@ func (m *Monitor) staysUnready(ctx context.Context, setback journal.Setback) boo
 			return false
 		}
 
-		ready := err == nil
-		lasted := time.Since(lastChange)
+		readyNow := err == nil
+		lasted := time.Since(lastChange) // how long the binary has been in the state that wasReady describes
 		switch {
-		case wasReady && ready && lasted >= limits.ExcuseStableTime:
+		case wasReady && readyNow && lasted >= limits.ExcuseStableTime:
 			return false // the binary is stably ready
 		case !wasReady && m.c.Started.Progressing(setback.Within):
 			// The application reports that it is still starting, so the time so far does not count.
 			lastChange = time.Now()
 		case !wasReady && lasted >= startupAllowance(setback, err):
 			return true // the binary has been unready for longer than a start may take
-		case ready != wasReady:
-			lastChange = time.Now()
+		case readyNow != wasReady:
+			lastChange = time.Now() // the readiness has just changed, so a new period begins
 		}
-		wasReady = ready
+		wasReady = readyNow
 
 		wait.For(ctx, time.Second)
 	}
-	return false
+	return false // the binary has kept alternating or starting until the deadline, which proves nothing
 }
 
 // startupAllowance returns how long the restored binary may be unready before that excuses the release of setback.

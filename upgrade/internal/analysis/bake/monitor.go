@@ -98,7 +98,7 @@ func (m *Monitor) Status() *api.StatusBake {
 		return nil
 	}
 
-	// A watch, which is an observation without a bake time, shows only its alarm here. The run reports its failure.
+	// A watch is an observation without a bake time. The run reports its failure, so only an alarm is shown here.
 	if bake.IsWatch() && bake.Alarm == "" {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (m *Monitor) Status() *api.StatusBake {
 		status.Alarm = m.describeLocalRollback(bake)
 	}
 
-	// If the running version is still observed, and that is in its bake time, show when the bake time ends.
+	// The status shows an end time only while the running version is in its bake time.
 	if bake.Watches(m.c.Started.Identity.Version) && !bake.IsWatch() {
 		left := max(m.upToDate(bake).Left, 0)
 		status.Until = time.Now().Add(left).UTC()
@@ -151,8 +151,8 @@ func (m *Monitor) Run(ctx context.Context) {
 			background.Go(func() { m.excuseIfSameFailure(ctx) })
 		}
 
-		// If a rollback run has installed the binary, this member may have undone that rollback since. No observation
-		// runs then to send the alarm, so send it here.
+		// A member undoes a rollback run if the restored binary keeps crashing. That ends the observation, which
+		// usually sends the alarms, so this loop has to send that one.
 		if m.bake().Restored {
 			m.notify(ctx)
 		}

@@ -37,6 +37,9 @@ func (m *Monitor) handleSymptoms(ctx context.Context, found symptoms) {
 		if ctx.Err() != nil {
 			return
 		}
+
+		// known is false if the application's hook gave no usable answer, as when it hangs. The journal then keeps its
+		// earlier answer, unless the hang itself bars a rollback.
 		if known || m.hungHookBarsRollback(bake) {
 			m.edit(bake, func(b *journal.Bake) { b.NoRollback = obstacle })
 		}
@@ -134,11 +137,11 @@ func (m *Monitor) rollBack(ctx context.Context, bake journal.Bake, fault string)
 	if err != nil {
 		return unreadable
 	}
-	answers := m.c.Peers.Versions(ctx, &view)
+	answers := m.c.Peers.Versions(ctx, &view) // the other members' reports, for checking the rollback's target
 
 	run := &view.Run
-	rollingBack := run.Status == tracking.Working && run.Kind == tracking.KindRollback
-	if rollingBack || run.GoesBack() {
+	inProgress := run.Status == tracking.Working && run.Kind == tracking.KindRollback
+	if inProgress || run.GoesBack() { // a rollback is already in progress, or is queued
 		return "it is being rolled back"
 	}
 
@@ -217,7 +220,7 @@ func whyTargetIsDistrusted(view *decide.View, answers map[string]api.PeerReport,
 func rollbackOptions(view *decide.View, bake journal.Bake, fault, target string) api.RollbackOptions {
 	// Omit the application's error, which not every reader of the status may see.
 	summary, _, _ := strings.Cut(fault, ": ")
-	by := decide.ByBakeTime + summary + ")"
+	by := decide.ByBakeTime + summary + ")" // ByBakeTime ends with the opening parenthesis
 	if bake.IsWatch() {
 		by = decide.ByAnalysis + " (" + summary + ")"
 	}
@@ -225,7 +228,7 @@ func rollbackOptions(view *decide.View, bake journal.Bake, fault, target string)
 	run := &view.Run
 	options := api.RollbackOptions{By: by, To: target, Now: run.Status == tracking.Working}
 	if run.Chain() != bake.Run {
-		return options
+		return options // the recorded run has not installed this release, so its options do not apply
 	}
 
 	// The rollback inherits the options of the run that installed the release.

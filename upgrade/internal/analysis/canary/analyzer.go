@@ -69,7 +69,8 @@ func New(c Config) *Analyzer {
 
 	j := c.Started.Journal.Now()
 	if j.Rollback.Analysis.Baseline != nil {
-		// After a rollback, clients still ask for routes that only the newer version has.
+		// The journal holds the analysis of a rollback run. Clients may still ask for routes that only the newer
+		// version has.
 		c.Meter.MayLackRoutes()
 	}
 
@@ -78,7 +79,8 @@ func New(c Config) *Analyzer {
 	base, found := rule.Decode(j.Judged().Baseline)
 	c.Meter.Watch(traffic.PreviousBinary, base.Watched())
 
-	// A restored binary continues its own baseline, so that the next attempt is judged even if it follows at once.
+	// After a local rollback, base is what this same binary measured before the upgrade. The history continues from
+	// there, so that a retry has a baseline even if it follows at once.
 	restored := c.Started.PutBackFrom != ""
 	if found && restored {
 		a.history = rule.Resume(base)
@@ -109,7 +111,7 @@ func (a *Analyzer) Run(ctx context.Context) {
 		sample := a.c.Meter.Take()
 		a.addSecond(sample)
 
-		// The seconds that pass during a sleep are as empty as the sample before it.
+		// An idle server sleeps for some seconds here. They have no traffic, so the empty sample stands for each.
 		skipped := a.sleepWhileIdle(ctx, sample, last)
 		for range skipped {
 			last = last.Add(time.Second)
