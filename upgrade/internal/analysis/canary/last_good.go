@@ -119,7 +119,7 @@ func (a *Analyzer) predecessorAsLastGood() (_ journal.LastGood, found bool) {
 	}
 
 	version := c.OldVersion
-	if version == "" {
+	if version == "" { // the comparison does not name the predecessor, so the run's version history has to
 		version = decide.Before(run.Ran, a.c.Started.Identity.Version)
 	}
 	return journal.LastGood{
@@ -141,32 +141,32 @@ func (a *Analyzer) isUnderAlarm() bool {
 	return decide.Alarmed(run, running) || replacedUnderAlarm
 }
 
-// compareWithLastGood compares one second of traffic with the last good version, if there is one. This is the second
-// comparison, besides that with the previous binary. resources may be nil. The caller holds a.mu.
+// compareWithLastGood compares s, the latest sample of traffic, with the last good version, if there is one. resources
+// may be nil. The caller holds a.mu.
 func (a *Analyzer) compareWithLastGood(s traffic.Sample, resources *rule.Resources, starting bool) {
 	c := a.current
 	good := &c.LastGood
-	second := &c.second
+	vsGood := &c.second // the state of this comparison; the first comparison is with the previous binary
 	if good.Version == "" {
 		return
 	}
 
 	// A leader and a follower have different baselines, so a change of role restarts the comparison.
-	if second.judge == nil || second.asLeader != a.primary() {
-		a.beginSecondComparison() // s is skipped, since it was not counted by the routes of the new baseline
-		return
+	if vsGood.judge == nil || vsGood.asLeader != a.primary() {
+		a.beginSecondComparison()
+		return // s was not counted by the routes of the new baseline, so it is skipped
 	}
 
 	accepted := a.collectAcceptedFindings()
 
 	// A judge with Leads set excuses a leader's extra work. That is needed only against a follower's baseline.
-	second.judge.Leads = a.facts.Leads && !second.asLeader
-	second.judge.Accept(accepted)
+	vsGood.judge.Leads = a.facts.Leads && !vsGood.asLeader
+	vsGood.judge.Accept(accepted)
 	if !starting {
-		addResources(second.judge, resources)
+		addResources(vsGood.judge, resources)
 	}
-	found, total := second.judge.Add(s.In(traffic.LastGood), starting)
-	second.after.Add(total)
+	found, total := vsGood.judge.Add(s.In(traffic.LastGood), starting)
+	vsGood.after.Add(total)
 
 	if found.Verdict >= rule.Degraded && !found.Accepted {
 		a.reportWorseThanLastGood(found)

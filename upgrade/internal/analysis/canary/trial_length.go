@@ -12,8 +12,9 @@ import (
 const noticeSilence = 3 * time.Second
 
 // Hold decides whether the trial of the running binary must continue, because the analysis has doubts or lacks
-// evidence. canary means that other members wait for this one. until is the latest end of the extension, or zero if
-// none is needed; it is never after a limit that is set. awaits is a phrase for the cause, or "".
+// evidence. canary means that other members wait for this one. limit, if not zero, caps the extension.
+//
+// until is the latest end of the extension, or zero if none is needed. awaits is a phrase for the cause, or "".
 //
 // Hold also updates the analysis result, so that the verdict and the end of the extension are reported together.
 func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits string) {
@@ -22,7 +23,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) (until time.Time, awaits s
 
 	c := a.activeComparison()
 	if c == nil || c.rollback {
-		return time.Time{}, ""
+		return time.Time{}, "" // only the comparison after an upgrade prolongs a trial
 	}
 
 	now := time.Now()
@@ -67,8 +68,9 @@ func (a *Analyzer) capExtension(until, limit time.Time) time.Time {
 	return until
 }
 
-// trialLength returns how long after began the analysis needs the trial to last, or 0 if it needs no extension. canary
-// means that other members wait for this one. awaits is a phrase for the cause, or "". The caller holds a.mu.
+// trialLength returns the length of trial that the analysis needs, or 0 if it needs no extension. The length counts
+// from the time began. canary means that other members wait for this one. awaits is a phrase for the cause, or "". The
+// caller holds a.mu.
 func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.Duration, awaits string) {
 	c := a.current
 	if c.verdict() == tracking.VerdictDegraded {
@@ -162,13 +164,14 @@ func (a *Analyzer) DescribeTrials(p TrialPlan) []string {
 	}
 	everyTrial += "; failing requests prolong it"
 
-	// The canary gets its own sentence only if its trial could be longer than MinHealthy.
+	// The canary needs no sentence if there is none, or if no wait can outlast MinHealthy.
 	if !p.HasCanary || longestWait <= p.MinHealthy {
 		return []string{everyTrial}
 	}
 
 	canary := "a canary that serves clients stays on trial for " + longestWait.String()
 	if limits.ShortensTrials(p.MinHealthy) {
+		// A low MinHealthy, as in tests and demos, cancels the canary's longer trial. The plan says so instead.
 		canary = "a MinHealthy below " + limits.DefaultMinHealthy.String() + " also shortens the canary's trial, to " +
 			p.MinHealthy.String()
 	}

@@ -100,23 +100,25 @@ func (m *Monitor) compareWithNewer(ctx context.Context, newer []peer.Reply) (war
 	return ""
 }
 
-// compareWithRestored compares the last member of a rollback with voters, which were restored before it, and has the
-// replicas that differ marked as damaged.
+// compareWithRestored runs on the last member of a rollback. It compares this replica with those of voters, which were
+// restored earlier. The replicas that differ get marked as damaged.
 func (m *Monitor) compareWithRestored(ctx context.Context, voters []peer.Reply) (warning string) {
 	// After an error, the other evidence may still decide, so the error is reported only if nothing else is found.
 	result, checksumErr := m.compareIfSupported(ctx, anyVoter)
 
-	// Restored replicas must agree with each other, even if the operator has accepted that they differ from the newer
-	// version.
-	opponents := slices.Concat(result.different, result.changedByRollback)
-	if len(opponents) > 0 && m.differenceAccepted() {
-		m.markMinority(ctx, voters, result.equal, opponents)
+	// An operator can accept only a difference from the newer version. The restored replicas must still agree with each
+	// other, so the majority decides among them.
+	differing := slices.Concat(result.different, result.changedByRollback)
+	if len(differing) > 0 && m.differenceAccepted() {
+		m.markMinority(ctx, voters, result.equal, differing)
 		return ""
 	}
 
 	if m.decideByChecksums(result) { // the checksums have cleared this replica, or its damage is recorded
 		return ""
 	}
+
+	// No intact replica confirms this one. If the rollback has changed others, it may have changed this one too.
 	if m.othersDiffered(ctx) {
 		m.recordDamage("has changed the state of the other replicas, and may have changed this one", unknownEntry)
 		return ""

@@ -169,7 +169,7 @@ func (m *Monitor) compareLastVoter(ctx context.Context) (warning string) {
 	m.damage = &damage{
 		Binary:      m.binary,
 		Text:        m.c.Started.Identity.Version + " " + text,
-		Snapshotted: true,
+		Snapshotted: true, // the damage may predate this process, so any snapshot may contain it
 		Following:   true,
 	}
 	m.save()

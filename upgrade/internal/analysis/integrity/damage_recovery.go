@@ -34,21 +34,22 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 	}
 	m.catchUp(ctx)
 
-	var result comparison
+	// Checksums are optional evidence, so an error in comparing them is ignored. The snapshots can still decide.
+	var checksums comparison
 	if m.sums.Checksums() {
-		// The suspect version may have made the same mistake on other members.
+		// Members that run the suspect version are left out, since it may have made the same mistake there.
 		notSuspect := func(reply peer.Reply) bool { return reply.Version != inherited.Suspect }
-		result, _ = m.compareWithRetries(ctx, notSuspect) // on error, the snapshots decide
+		checksums, _ = m.compareWithRetries(ctx, notSuspect)
 	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer m.c.Wake()
 	if ctx.Err() != nil || m.damage != inherited {
-		return
+		return // the check was cut short, or the damage was cleared or replaced meanwhile
 	}
 
-	if m.hasHealed(inherited, result) {
+	if m.hasHealed(inherited, checksums) {
 		m.c.Log.Info("this replica was rebuilt from the log, and is no longer damaged", "was", inherited.Text)
 		m.clearDamage()
 		return

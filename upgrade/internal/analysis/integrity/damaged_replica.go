@@ -109,8 +109,8 @@ func (m *Monitor) causedDamage() bool {
 	return m.damage != nil && m.damage.Binary == m.binary && m.binary != ""
 }
 
-// recordDamage durably marks the replica as damaged by the running binary, unless it is already marked. from is the
-// number of the first suspect log entry among those that this process has rejected, or unknownEntry.
+// recordDamage durably marks the replica as damaged by the running binary, unless it is already marked. from identifies
+// the first suspect log entry, by its number in this process's count of rejected entries. It may be unknownEntry.
 func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -119,8 +119,11 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 		return
 	}
 
-	// m.mixed is set if an unfinished upgrade has left this member on its old binary.
+	// An old binary may mishandle what an upgraded leader writes. It is exposed to that while it follows one, and after
+	// an unfinished upgrade has left it behind (m.mixed).
 	underUpgradedLeader := m.following || m.mixed != ""
+
+	// Leading blames this binary's work as leader, unless a rollback or an upgraded leader explains the damage.
 	m.damage = &damage{
 		Binary:      m.binary,
 		Text:        m.c.Started.Identity.Version + " " + text,

@@ -71,18 +71,19 @@ func New(c Config) *Monitor {
 		m.observer = provider.Replica()
 	}
 
-	// The application's hook takes precedence over the observer's checksums.
+	// Checksums come from the application's hook if it has one, and otherwise from the observer.
 	m.sums = m.observer
 	if c.Checksum != nil {
 		m.sums = hook{c: c, calls: new(cutoff.Hook)}
 		if m.observer == nil {
-			m.observer = replica.New(nil, false) // sees no entries, and assumes a state on disk
+			// Comparisons need an observer. This stand-in sees no log entries, and assumes a state on disk.
+			m.observer = replica.New(nil, false)
 		}
 	}
 
 	m.loadDamage()
 	if m.observer == nil {
-		return m
+		return m // with neither an observer nor a hook, the replica cannot be watched
 	}
 
 	m.unproven, m.unchecked = risksAtStart(c.Started)
@@ -114,7 +115,7 @@ func (m *Monitor) Restore() string {
 // Observe updates the Monitor from the control loop's latest view. It postpones or allows snapshots accordingly, begins
 // the snapshot trial if that is due, and adds the results to v.Local.
 func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
-	if m.observer != nil {
+	if m.observer != nil { // only a replica with an observer is watched
 		m.observeRun(v)
 	}
 
@@ -128,6 +129,7 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 	v.Local.Snapshots = m.SeesRaft()
 	m.mu.Unlock()
 
+	// Act on the updated state. These steps need the observer too.
 	if m.observer != nil {
 		m.postponeSnapshots()
 		m.observeSnapshotTrial(ctx, v)

@@ -41,7 +41,7 @@ func (j *Judge) judgeChanges() Finding {
 	}
 
 	if worst.Verdict < Degraded {
-		return worst.atMost(Doubt)
+		return worst.atMost(Doubt) // a finding that raises no alarm needs no text or keys, and atMost drops them
 	}
 	if j.mayStillFail() {
 		// A route has only failed so far, which may yet cause a rollback. An alarm would end the trial before that.

@@ -157,8 +157,8 @@ func (j *Judge) recentlyDegraded() bool {
 }
 
 // count adds one second of the new binary's traffic to the evidence about each route and about the whole binary. It
-// returns the sum over the judged routes.
-func (j *Judge) count(s traffic.Sample, starting bool) (judgedSum traffic.Counts) {
+// returns the sum over the judged routes. binaryStarting means that the whole binary is still starting or warming up.
+func (j *Judge) count(s traffic.Sample, binaryStarting bool) (judgedSum traffic.Counts) {
 	// streakInput feeds the failure streak of the whole binary. A success on any route, judged or not, ends that
 	// streak.
 	var streakInput traffic.Counts
@@ -169,16 +169,17 @@ func (j *Judge) count(s traffic.Sample, starting bool) (judgedSum traffic.Counts
 	for _, r := range j.routes { // the judged routes
 		counts := s.Routes[r.name]
 		judgedSum.Add(counts)
-		r.habits.add(j.now, counts, starting)
+		r.habits.add(j.now, counts, binaryStarting)
 		r.add(j.now, counts)
 
 		if j.warmingUp(r) {
-			continue // its failures are still excused
+			continue // this route may need more time after a start, so its failures are still excused
 		}
 		if !r.old.alreadyFailing() {
+			// This adds the route's failures. Its successes count twice, which is harmless, since one ends the streak.
 			streakInput.Add(contributionToTotal(counts))
 		}
-		if !starting {
+		if !binaryStarting {
 			j.addToWindow(r, counts) // the batch of requests whose error rate and latency are scored next
 		}
 	}

@@ -71,6 +71,8 @@ func (j *Judge) addToWindow(r *route, c traffic.Counts) {
 	}
 
 	j.current.add(second)
+
+	// The route's own latency check skips the time as leader, since a leader does work that the baseline lacks.
 	if !j.Leads {
 		r.latency.window.Add(c)
 	}

@@ -101,6 +101,7 @@ func (j *Judge) judgeRoutes() Finding {
 // judgeFailingRoutes returns the worst finding about single routes whose requests fail or hang, with the keys of all
 // such routes.
 func (j *Judge) judgeFailingRoutes() Finding {
+	// Collect the keys of the failing routes. Their number goes into the text.
 	var keys []string
 	for _, r := range j.routes {
 		if r.successes.failing() { // r.successes tracks the requests since the route's last success
@@ -111,17 +112,18 @@ func (j *Judge) judgeFailingRoutes() Finding {
 		return Finding{}
 	}
 
-	what := "has not served a request successfully on one route"
+	textStart := "has not served a request successfully on one route"
 	if len(keys) > 1 {
-		what = fmt.Sprintf("has not served a request successfully on %d routes", len(keys))
+		textStart = fmt.Sprintf("has not served a request successfully on %d routes", len(keys))
 	}
 
+	// Judge the routes one by one, and keep the worst finding.
 	var worst Finding
 	for _, r := range j.routes {
 		if r.successes.refused() {
-			continue // mostly rejections, such as 4xx, which may be intended and are left to judgeChanges
+			continue // rejections, such as 4xx, may be intended, and are left to judgeChanges
 		}
-		found := j.judgeRoute(r, what).withRoute(r)
+		found := j.judgeRoute(r, textStart).withRoute(r)
 		worst = worst.Worse(j.labelRoute(found, finding.Outage, r))
 	}
 	return worst.withKeys(keys)

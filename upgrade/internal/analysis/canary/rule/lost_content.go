@@ -53,7 +53,7 @@ func (h Habits) with(o *traffic.Outline) Habits {
 	// Then count the traits that this response has as present. They start from h again, which undoes their penalty.
 	for _, trait := range o.Traits {
 		if trait.Kind() == traffic.HasType && o.Untyped {
-			continue // a release that declares a type only adds something
+			continue // the handler declared no type; if that became a habit, declaring one would count as a loss
 		}
 		_, tracked := next.traits[trait]
 		if !tracked && len(next.traits) >= maxTraits {
@@ -188,8 +188,8 @@ func (h *habitCheck) count(o *traffic.Outline) {
 	// Only the start of a long response is inspected. If it was cut in the value of a key, that value is hidden.
 	h.countCut(o.CutKey)
 
-	// A baseline of an older library version has only guessed the value of the key at which it would have cut this
-	// response, so that value counts as hidden too.
+	// A baseline would have cut this response in the value of BaselineCutKey. An older library version only guessed
+	// such a value, so against its baseline that value counts as hidden too.
 	if h.guessed && o.BaselineCutKey != o.CutKey {
 		h.countCut(o.BaselineCutKey)
 	}

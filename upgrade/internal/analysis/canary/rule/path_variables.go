@@ -75,11 +75,12 @@ func (b *Baseline) positions() map[string]position {
 	for name, profile := range b.Routes {
 		learnedFromPath := !profile.Pattern && traffic.IsHTTP(name)
 		if !learnedFromPath || profile.Good == 0 {
-			continue
+			continue // a router's pattern already marks its variables, and a path that never succeeded may not exist
 		}
 
 		segments := strings.Split(name, "/")
-		if traffic.IsRPC(name) { // a server may have any number of services and methods
+		if traffic.IsRPC(name) {
+			// The last two segments name a service and its method. They are no variables, however many there are.
 			segments = segments[:len(segments)-2]
 		}
 

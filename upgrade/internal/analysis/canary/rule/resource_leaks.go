@@ -52,6 +52,8 @@ func (r Resources) peak(next Resources) Resources {
 // AddResources compares a sample of the new binary's resource use with the baseline. The next call of Add includes the
 // result. collect asks the caller for a garbage collection before the next sample.
 func (j *Judge) AddResources(r Resources) (collect bool) {
+	// Resources are not compared for a leader, which does work that the baseline lacks. Nor are they if only outages
+	// are judged, or if the baseline has too few samples.
 	if j.Leads || j.OnlyOutages || j.base.Samples < limits.MinResourceSamples {
 		return false
 	}

@@ -66,8 +66,9 @@ func (s *failureStreak) hangs() bool {
 }
 
 // judge returns the finding about a route's streak of consecutive failures. old is the previous binary's profile of the
-// route, and what is the start of the finding's text. now and onsetEnd count seconds, like Judge.now.
-func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) Finding {
+// route. now is the current second. onsetEnd is the last second in which failures can begin and still be blamed on the
+// restart.
+func (s *failureStreak) judge(now, onsetEnd int, old Profile, textStart string) Finding {
 	if s.failedSeconds == 0 {
 		return Finding{}
 	}
@@ -77,19 +78,19 @@ func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) Findi
 		s.conclusive = s.isBeyondChance(length, &old)
 	}
 
-	// A success up to the second onsetEnd does not show that the new binary has ever worked.
+	// The restart is to blame if nothing has succeeded after onsetEnd, unless the route was failing before the restart.
 	beganWithRestart := s.lastGood <= onsetEnd && !old.alreadyFailing()
 
 	if !s.conclusive {
 		if beganWithRestart {
-			return Finding{Verdict: Doubt}
+			return Finding{Verdict: Doubt} // the streak may be chance, but its timing is suspicious
 		}
 		return Finding{}
 	}
 
 	found := Finding{
 		Verdict:  Degraded,
-		Text:     fmt.Sprintf("%s for %v", what, length),
+		Text:     fmt.Sprintf("%s for %v", textStart, length),
 		Hangs:    s.hangs(),
 		Unserved: s.lastGood == 0,
 	}
