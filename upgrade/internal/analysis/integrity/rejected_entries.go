@@ -22,14 +22,17 @@ func (m *Monitor) tick(ctx context.Context) {
 	// The baseline judges only those rejections that no witness can confirm or contradict.
 	unwitnessed := m.checkRejections(ctx)
 	vsBaseline := m.c.Canary.AddEntries(counts(succeeded, failed), counts(succeeded, unwitnessed))
-	if m.disputed() { // a release that heals this state may rightly reject other entries
+	if m.disputed() {
+		// A rollback has changed this replica's state. A release that heals it may rightly reject other entries.
 		m.c.Canary.ExcuseRejections()
 	}
 
 	switch vsBaseline.Verdict {
 	case rule.Fine:
-		m.clean = m.settled // all rejections that were checked so far are harmless
+		// m.settled counts the rejections that were checked so far. All of them now count as harmless (clean).
+		m.clean = m.settled
 	case rule.Failed:
+		// The damage may have begun with the first rejection after the harmless ones.
 		firstSuspect := m.clean + 1
 		m.recordDamage(vsBaseline.Text, firstSuspect)
 	}
@@ -64,7 +67,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	}
 
 	if !m.knowsOwnRole() {
-		return 0
+		return 0 // the role determines the witnesses, so the check has to wait
 	}
 
 	own := m.observer.Rejections()
@@ -74,14 +77,17 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	appliedByWitness, rejectedByWitness := own.Compare(witnesses...)
 	switch {
 	case appliedByWitness > 0:
+		// A witness has applied the entry, so this member was wrong to reject it.
 		m.recordWrongRejection(appliedByWitness)
-	case rejectedByWitness > m.shared: // a witness has rejected a further entry too, so that rejection does not count
+	case rejectedByWitness > m.shared:
+		// A witness confirms a new rejection, so it does not count. m.shared is the last index that was confirmed.
 		m.shared = rejectedByWitness
 	case lagging:
 		// The others have not reached the entry yet, so the next call asks again.
 		return 0
 	default:
-		unwitnessed = rejectedTotal - m.settled // the rejections since the last check
+		// No witness confirms or contradicts the rejections since the last check.
+		unwitnessed = rejectedTotal - m.settled
 	}
 
 	m.settled = rejectedTotal
@@ -145,7 +151,7 @@ func (m *Monitor) witnessesOfRejections(ctx context.Context) []peer.Reply {
 	inRunOrTrial := upgradeInProgress || m.c.Started.OnTrial()
 	switch {
 	case followsUpgradedLeader, judgedAsNewBinary && inRunOrTrial:
-		// Witnesses of any version count.
+		// A new binary is being tested, on the leader or on this member. Witnesses of any version count.
 		return m.askWitnesses(ctx, peer.Question{})
 
 	case restoredByRollback:

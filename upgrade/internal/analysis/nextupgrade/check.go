@@ -54,6 +54,7 @@ func New(c Config) *Check {
 	k := &Check{c: c}
 	j := c.Started.Journal.Now()
 	if !c.Started.OnTrial() || j.IsRollback() || c.BeforeStart {
+		// Only the trial of an upgrade is verified, and only with the application's complete settings.
 		return k
 	}
 
@@ -61,11 +62,13 @@ func New(c Config) *Check {
 	k.due = []string{aspectCompanions, aspectFeed, aspectKeys, aspectRestart}
 
 	k.before = j.Predecessor
-	if k.before.Passed == nil { // the previous binary has an older library version
+	if k.before.Passed == nil {
+		// The previous binary has an older library version, which records no feed directory. Assume the present one.
 		k.before.FeedDir = c.FeedDir
 	}
 	if k.skipped() {
-		k.before.Passed = nil // every fault is then only a warning
+		// The settings skip this check. With no aspect listed as passed, every fault is only a warning.
+		k.before.Passed = nil
 	}
 
 	if k.before.FeedDir != "" {

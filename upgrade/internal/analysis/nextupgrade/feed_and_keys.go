@@ -71,8 +71,9 @@ func (k *Check) checkFeed(address string) (fault, warning string) {
 	}
 
 	lostBuiltInFeed := k.before.FeedBuiltIn && !k.c.FeedBuiltIn
-	if lostBuiltInFeed && !k.skipped() {
-		return "", LostFeed // this server does not rely on the built-in feed
+	if lostBuiltInFeed && !k.skipped() { // the settings can skip the check, which silences this warning
+		// The loss is no fault here, because this server does not rely on the built-in feed. Other servers may.
+		return "", LostFeed
 	}
 
 	if previous != "" && address != previous {

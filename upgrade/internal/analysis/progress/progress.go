@@ -121,10 +121,11 @@ func (p *Checker) Observe(ctx context.Context, v *decide.View) {
 		return
 	}
 
-	// A new binary shows its progress in its trial, and clients must not wait for this check.
 	turn := v.Run.Turn(v.Self)
 	beingUpgraded := turn != nil && (turn.State == tracking.Restarting || v.Local.OnTrial)
 	if beingUpgraded || v.Local.Drained {
+		// A member that is being upgraded shows its progress in its trial instead.
+		// A drained member admits no requests, so this check would keep its clients waiting.
 		return
 	}
 

@@ -46,7 +46,7 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	started := m.c.Started
 	if m.c.InFleet || !started.OnTrial() || started.Journal.Now().IsRollback() {
-		return
+		return // the guard is only for a cluster member whose upgrade has yet to be accepted
 	}
 
 	var poller poller
@@ -58,7 +58,7 @@ func (m *Monitor) guardOwnTrial(ctx context.Context) {
 
 		select {
 		case <-started.Trial.Over:
-			// If the trial has ended without a result, the process is about to exit.
+			// Over closes even if the trial got no result. OnTrial then stays true, and the process is about to exit.
 			if started.OnTrial() {
 				return
 			}

@@ -250,36 +250,37 @@ func (m *Monitor) storeRollbackBar(run *tracking.Run) {
 // caller holds m.mu.
 func (m *Monitor) followRun(v *decide.View) {
 	trial := m.trial
-	run := &v.Run
+	current := &v.Run
 
 	switch {
 	case trial.watch:
-		// A watch only checks for total failure. It is skipped if its own run has no leader's trial.
-		trial.skipped = run.Chain() == trial.chain && !decide.HasLeaderTrial(run)
+		// A watch is a trial that only checks for total failure. The operator turns it off along with the leader's
+		// trial, but only for the upgrade (the chain of runs) that the watch belongs to.
+		trial.skipped = current.Chain() == trial.chain && !decide.HasLeaderTrial(current)
 
-	case run.ID == trial.run && run.Status == tracking.Working:
-		// The trial's own run is in progress. If the operator has turned the trial off, a failure only raises the
-		// alarm.
-		trial.skipped = !decide.HasLeaderTrial(run)
-		if trial.skipped {
+	case current.ID == trial.run && current.Status == tracking.Working:
+		// The run that began the trial is still in progress.
+		trial.skipped = !decide.HasLeaderTrial(current)
+		if trial.skipped { // the operator has turned the trial off, so a failure only raises the alarm
 			trial.alarmOnly = true
 		}
-		trial.applyRules(&run.Rules)
+		trial.applyRules(&current.Rules)
 
-	case decide.Continues(*run, trial.chain):
+	case decide.Continues(*current, trial.chain):
 		// A retry or a rollback has followed the trial's run. The trial goes on, since this member may still be elected
 		// before it rolls back.
-		failedAsLeader := run.ID == decide.LeaderRollback(trial.run)
-		if failedAsLeader && !v.HadUnknownExits(trial.run) { // exits of unknown cause may have been intended
+		failedAsLeader := current.ID == decide.LeaderRollback(trial.run)
+		if failedAsLeader && !v.HadUnknownExits(trial.run) {
+			// No exit of unknown cause, which might have been intended, explains the failure. The binary is at fault.
 			m.blame()
 		}
 
 	case trial.inRun():
-		// None of these runs is active any more, but the trial has yet to record the end of its run.
+		// The upgrade is over, but the trial has yet to record that.
 		m.noteEndOfRun()
 	}
 
-	if !trial.inRun() && run.Status == tracking.Finished {
+	if !trial.inRun() && current.Status == tracking.Finished {
 		trial.finished = true // all members are upgraded
 	}
 }

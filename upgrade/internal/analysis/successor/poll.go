@@ -165,7 +165,8 @@ func (m *Monitor) evaluate(leader cluster.Member, hangs bool) pollResult {
 	// report it.
 	result.yields = leadsUnderAlarm && !result.changed && trial.mustYield(hangs)
 
-	// After its run, the trial ends with the observation, unless this member leads under an alarm.
+	// A trial that has outlived its run ends once the binary is no longer observed. Only a member that leads under an
+	// alarm keeps its trial.
 	if trial.afterRun() && !m.c.Started.Observed() && !leadsUnderAlarm {
 		m.end()
 		result.changed = true

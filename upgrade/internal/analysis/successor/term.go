@@ -100,18 +100,18 @@ func (t *trial) setTerm(next term) {
 // recovery. Each failure restarts t.led, the time as the leader. hangs reports that the leader does not apply the log.
 func (t *trial) updateOutage(hangs bool) {
 	if t.warming {
-		return
+		return // failures during a warm-up are excused
 	}
 
+	// The leader's own clients count as failing once they have an outage and the trial's finding agrees.
 	clientOutage := t.ownOutage()
 	ownClientsFail := clientOutage == rule.Degraded && t.finding.Verdict == rule.Degraded
 
-	// If the followers fail, and the leader's own clients begin to fail too, wait a while for its own verdict.
+	// While their outage is still developing, the leader waits a while for that finding before it heeds its followers.
 	awaitsOwnVerdict := clientOutage == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
 
-	// Once the run has upgraded all members (t.finished), no voter with the old binary is left to lead instead.
 	switch {
-	case hangs && t.alarmOnly && !t.finished:
+	case hangs && t.alarmOnly && !t.finished: // only an unfinished run can have an old voter to lead instead
 		// The hang only raises the alarm and does not fail the trial, so it has to count as an outage.
 		t.outage = whyHangs
 		t.led = 0
@@ -123,6 +123,7 @@ func (t *trial) updateOutage(hangs bool) {
 		t.outage = "leaves its followers without a successful request"
 		t.led = 0
 	case t.followers == rule.Fine && t.led >= limits.LeaderRecoveryTime:
+		// The leader has led long enough since its last failure, so it has recovered.
 		t.outage = ""
 	}
 }

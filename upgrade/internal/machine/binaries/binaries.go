@@ -62,17 +62,19 @@ type Set struct {
 func New(c Config) *Set {
 	program := c.Started.Program
 
-	// An invalid name refuses upgrades, and must not prevent a rollback.
-	known := c.Started.Journal.Now().KnownCompanions()
-	companions := swap.ValidCompanions(program, slices.Concat(c.Companions, known))
+	// Companions are files that are replaced with the binary. A rollback also needs those that earlier upgrades listed.
+	// Invalid names are dropped here, so that they cannot prevent a rollback. A precheck refuses upgrades for them.
+	listedEarlier := c.Started.Journal.Now().KnownCompanions()
+	companions := swap.ValidCompanions(program, slices.Concat(c.Companions, listedEarlier))
 
 	var replacer Replacer
 	if c.Builtin == nil {
 		replacer = Bounded(c.Replacer)
 	} else {
-		// The configured companions come first. Only earlier releases have listed the rest.
 		configured := swap.ValidCompanions(program, c.Companions)
 		c.Builtin.Companions = companions
+
+		// The list begins with the configured names, so the rest come only from earlier upgrades.
 		c.Builtin.Former = companions[len(configured):]
 		replacer = c.Builtin
 	}

@@ -60,12 +60,13 @@ func (s *Set) targetOf(running archive.Digest) *journal.RollbackTarget {
 }
 
 // recall makes wanted, a binary that is stored under a versioned name, the previous binary and the rollback target.
-// running is the digest of the running binary. current is the rollback target so far, whose field Old is the digest of
-// the previous binary, or nil. The caller must have exclusive access to the binaries.
+// running is the digest of the running binary. current is the journal's rollback target so far, or nil. The caller must
+// have exclusive access to the binaries.
 func (s *Set) recall(ctx context.Context, wanted binfile.Version, current *journal.RollbackTarget,
 	running archive.Digest) error {
-	// If wanted is the previous binary already, only its versioned name is removed. Its digest need not be verified
-	// until a rollback reads the file.
+	// current.Old is the digest that the journal records for the previous binary.
+	// If the journal and the previous binary's file both match wanted already, only the versioned name is removed.
+	// Nothing has to verify the file's digest until a rollback reads it.
 	if current != nil && wanted.Is(current.Old) && s.isPrevious(wanted) {
 		return swap.RecallVersion(s.files, ctx, wanted)
 	}
@@ -75,7 +76,7 @@ func (s *Set) recall(ctx context.Context, wanted binfile.Version, current *journ
 		return err
 	}
 	if current != nil && current.Old == wantedDigest {
-		// The journal names this binary already, perhaps after an interrupted call, so only the file has to move.
+		// Only the journal is up to date, perhaps after an interrupted call, so the file still has to move.
 		return swap.RecallVersion(s.files, ctx, wanted)
 	}
 

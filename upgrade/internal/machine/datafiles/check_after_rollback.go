@@ -29,10 +29,11 @@ func (s *Set) reclaim(l layout, stored note, other string, afterTrial bool) (err
 	l.releaseSpace()
 
 	if s.shouldUndoRestore(l, stored.Undo, afterTrial) {
+		// A rollback from this version has restored an older copy, but this version is back and needs its own data.
 		return s.undoRestore(l, stored)
 	}
 	if !afterTrial && stored.showsTrial(s.Version) {
-		// This binary was accepted, but its process exited before cleaning up.
+		// The note still shows this binary's own trial: it was accepted, but its process exited before cleaning up.
 		stored, err = s.finishTrial(l, stored)
 		if err != nil {
 			return err
@@ -67,10 +68,13 @@ func (n note) showsTrial(version string) bool {
 // reviewData checks the data if the version other may have changed it, and returns the state that replaces stored.
 // afterTrial is set if other has just failed its trial.
 func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (note, error) {
-	// A copy from before the other version ran may still await the decision whether to restore it.
 	latest, found := l.latest(s.Version)
-	needsConsent := latest.path == stored.Unjudged         // it is too old to restore without asking the operator
-	undecided := latest.infix == copyInfix || needsConsent // a decision would have removed or renamed it
+
+	// The note marks a copy as Unjudged if the copy is too old to restore without asking the operator.
+	needsConsent := latest.path == stored.Unjudged
+
+	// The decision whether to restore a copy removes or renames it, so a copy with its original name is undecided.
+	undecided := latest.infix == copyInfix || needsConsent
 	if found && undecided {
 		mayRestore := afterTrial && !needsConsent
 		return s.keepOrRestore(l, latest, other, mayRestore)
@@ -78,7 +82,7 @@ func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (
 
 	next := stored.withoutPendingDecision(s.Version)
 	if !afterTrial {
-		return next, nil
+		return next, nil // no copy awaits a decision, and no failed trial calls for a check
 	}
 
 	// The other version has failed its trial, and there is no copy from that trial to compare the data with.
@@ -116,11 +120,11 @@ func (s *Set) checkWithoutCopy(
 	firstCheck := recorded == outcome{}
 	switch {
 	case firstCheck && !uncopied && !exists(l.path):
-		// The copy was not skipped. It is missing because there is no data to copy.
+		// The trial did not skip the copy. There was simply no data to copy.
 		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
 
 	case firstCheck || uncopied:
-		// The other version may have changed the data without making a copy. Only the Check hook removes that doubt.
+		// No earlier outcome covers what the other version may have changed. Only the Check hook removes that doubt.
 		if result.checked {
 			return checked(s.Version, other), nil
 		}
@@ -130,6 +134,8 @@ func (s *Set) checkWithoutCopy(
 		// The hook has now removed the doubt of the earlier outcome.
 		return checked(s.Version, other), nil
 	}
+
+	// An earlier check has recorded an outcome, and this check has added nothing to it.
 	return recorded, nil
 }
 

@@ -29,10 +29,12 @@ func (s *Set) judge(l layout, copy string) (verdict, error) {
 	}
 
 	result := verdict{same: l.same(l.path, copy)}
-	sharesFiles := len(l.outwardLinks(copy)) > 0 // both link to files that were not copied, and may have changed
+
+	// A link that leads out of the data points to a file that was not copied. That file may have changed unnoticed.
+	sharesFiles := len(l.outwardLinks(copy)) > 0
 	switch {
 	case result.same && !sharesFiles:
-		return result, nil
+		return result, nil // the data is exactly as this version left it
 	case !exists(l.path):
 		return verdict{bad: fmt.Errorf("%w: they are missing", ErrUnreadable)}, nil
 	case l.measure(l.path).size == 0 && l.measure(copy).size > 0:
