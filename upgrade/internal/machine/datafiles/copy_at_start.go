@@ -88,22 +88,23 @@ func (s *Set) requireReadable(l layout, copy string) error {
 // prepareTrial checks the data if the trial belongs to a rollback, and copies it for the previous version. stored is
 // the content of the data's state file.
 func (s *Set) prepareTrial(l layout, stored note, start Start) error {
-	state, err := s.admitTrial(l, stored, start)
+	updated, err := s.admitTrial(l, stored, start)
 	if err != nil {
 		return err
 	}
 
-	if !s.NoCopy && !state.Uncopied {
-		state, err = s.copyOrSkip(l, state, start)
+	// Uncopied means that an earlier start of this trial went ahead without a copy, and may have changed the data.
+	if !s.NoCopy && !updated.Uncopied {
+		updated, err = s.copyOrSkip(l, updated, start)
 		if err != nil {
 			return err
 		}
 	}
 
-	if state == stored {
+	if updated == stored {
 		return nil
 	}
-	if err := l.writeNote(state); err != nil {
+	if err := l.writeNote(updated); err != nil {
 		return noCopyError(start, err)
 	}
 	return nil
@@ -150,8 +151,8 @@ func (s *Set) admitTrial(l layout, stored note, start Start) (note, error) {
 	return stored, nil
 }
 
-// resume reads the data's state file, and completes any restore of a copy that the last process left unfinished. A
-// restore that was only planned is executed if version is starting as that rollback's target, and is dropped otherwise.
+// resume reads the data's state file, and completes any restore of a copy that the last process left unfinished.
+// version is the version that is starting, and rollback reports whether it starts because of a rollback.
 func (l layout) resume(version string, rollback bool) (note, error) {
 	n, err := l.readNote()
 	if err != nil {
@@ -164,8 +165,10 @@ func (l layout) resume(version string, rollback bool) (note, error) {
 	case n.Move == move{}:
 		// No restore is pending.
 	case begun || isTarget:
+		// The restore was interrupted, or was planned for this start.
 		n, err = l.restore(n)
 	default:
+		// The restore was only planned, and its rollback has not led to this start. Drop the plan.
 		n = note{}
 		err = l.writeNote(n)
 	}

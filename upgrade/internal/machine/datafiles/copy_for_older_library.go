@@ -21,9 +21,9 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	return n, nil
 }
 
-// makeLegacyCopies copies the data for a previous version that has an older library version. It makes one copy where
-// that version looks for it, if it can restore the data at all, and one with a timestamp. It returns the path of the
-// timestamped copy, or "" if that copy was optional and has failed.
+// makeLegacyCopies copies the data for the previous binary, which has an older (legacy) library. It makes up to two
+// copies: one where the legacy library looks, and one with a timestamp. It returns the path of the timestamped copy, or
+// "" if that copy was optional and has failed.
 func (s *Set) makeLegacyCopies(l layout, version string) (dated string, err error) {
 	dated = datedPath(l.home+savedInfix+versionInName(version)+".", l.measure(l.path).written)
 	legacyPath := l.legacyHome() + copyInfix + versionInName(version)
@@ -36,7 +36,7 @@ func (s *Set) makeLegacyCopies(l layout, version string) (dated string, err erro
 	if err := l.retireEarlierCopies(legacyPath, version); err != nil {
 		return "", err
 	}
-	if legacyRestores {
+	if legacyRestores { // the legacy library can restore this data, so it gets its own copy
 		if err := l.copyIfMissing(legacyPath); err != nil {
 			return "", err
 		}
@@ -46,7 +46,7 @@ func (s *Set) makeLegacyCopies(l layout, version string) (dated string, err erro
 	if err := l.copy(dated, l.path); err != nil {
 		return "", err
 	}
-	if !legacyRestores && exists(dated) {
+	if !legacyRestores && exists(dated) { // dated is missing if there was no data to copy
 		s.Logger.Warn("the previous version cannot restore these data after a rollback: "+
 			"use put-back --restore-data of this version", "version", version, "copy", dated)
 	}

@@ -37,10 +37,9 @@ func (l layout) source(n note, to string) (keptCopy, bool) {
 	return l.latest(to)
 }
 
-// PlanRestore records that a rollback will replace the data with a copy. by is the outgoing version, and to is the
-// version whose copy is restored. Restore executes the plan or, in a hand-over, the new process does so at startup. If
-// both versions are the same, there is no trial and the restore is never undone.
-func (s *Set) PlanRestore(by, to string) error {
+// PlanRestore records that a rollback from the version outgoing will replace the data with the copy for the version
+// target. Restore executes the plan or, in a hand-over, the new process does so at startup.
+func (s *Set) PlanRestore(outgoing, target string) error {
 	l := s.layout()
 	state, err := l.readNote()
 	if err != nil {
@@ -51,19 +50,21 @@ func (s *Set) PlanRestore(by, to string) error {
 	}
 	l.releaseSpace()
 
-	source, found := l.source(state, to)
+	source, found := l.source(state, target)
 	switch {
 	case l.Replicated:
 		return ErrReplicated
 	case !found:
-		return fmt.Errorf("there is no copy of the data for %s next to %s", to, l.home)
+		return fmt.Errorf("there is no copy of the data for %s next to %s", target, l.home)
 	}
 
-	plan := note{Move: move{In: source.path}, Outcome: outcome{For: to}}
+	plan := note{Move: move{In: source.path}, Outcome: outcome{For: target}}
 	measured := l.measure(source.path)
-	if by != to { // the outgoing version gets its data back if the rollback fails
-		plan.Outcome.By = by
-		plan.Undo = undo{By: by, For: to, Copy: source.path, Written: measured.written, Size: measured.size}
+
+	// A rollback to another version has a trial. If that trial fails, the outgoing version needs its data back.
+	if outgoing != target {
+		plan.Outcome.By = outgoing
+		plan.Undo = undo{By: outgoing, For: target, Copy: source.path, Written: measured.written, Size: measured.size}
 	}
 	return l.writeNote(plan)
 }
@@ -115,13 +116,12 @@ func (s *Set) undoRestore(l layout, n note) error {
 		plan.Outcome.Text = l.describeUndo(restore, plan.Move.Out)
 	}
 
-	// During its trial, the target made one more copy of the data in use, and named it after this version.
-	err := l.eachUndated(only(s.Version), func(k keptCopy) error {
-		if becomesCopy || exists(restore.Copy) { // the target is about to get a copy, or has one
-			return remove(k.path)
+	// The target's trial has left a spare copy, which holds the target's data but is named after this version.
+	err := l.eachUndated(only(s.Version), func(spare keptCopy) error {
+		if becomesCopy || exists(restore.Copy) {
+			return remove(spare.path) // the target gets a copy from the move, or already has one
 		}
-
-		return k.reassignTo(restore.For)
+		return spare.reassignTo(restore.For) // the target would otherwise have no copy
 	})
 	if err != nil {
 		return err

@@ -56,11 +56,11 @@ func Begin(id Identity, back RestoreFunc) {
 		s.ProcessID = processID()
 		s.Lock, _ = sysinfo.Hold(program)
 		sysinfo.AwaitStart(program)
-		s.BeginAs(program)
+		s.BeginAs(program) // if this counts the start, countedByProbe is true from now on
 	}
 
-	// This process is known to be the server if its start is counted by now, or is monitored. Otherwise it may be a
-	// second process beside the server, and must leave the record of stops alone.
+	// Only the server may change the record of stops. A process that is still neither counted nor monitored may be a
+	// second process beside the server.
 	isServer := countedByProbe() || MonitoredExternally()
 	if isServer {
 		crashlog.ForgetStop(location, 0) // a recorded stop is that of the preceding process

@@ -71,7 +71,9 @@ func (s *Started) countApplyCrash() error {
 
 	countErr := s.Journal.Edit(func(j *journal.Journal) {
 		j.Escape.Crashes++
-		j.Bake.Running = false // this is no crash of an earlier release that is still observed
+
+		// The running binary may still be observed after its own upgrade. This crash must not count there too.
+		j.Bake.Running = false
 	})
 	removeErr := binfile.RemoveOwn(binfile.ApplyingPath(s.Program))
 	if err := errors.Join(countErr, removeErr); err != nil {

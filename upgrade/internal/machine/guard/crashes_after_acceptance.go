@@ -32,10 +32,12 @@ func (s *Started) startServing() (bool, error) {
 	state := s.Journal.Now()
 	observed := state.Bake.Watches(s.Identity.Version) && state.Bakes()
 	if !observed {
+		// This binary may have been restored in place of a crashing release. Its crashes are then counted separately.
 		return s.countRelapse(), nil
 	}
 
-	// Another process of the same binary is the server, unless it has started this one in a hand-over.
+	// If another process runs this binary, this start is a duplicate and indicates no crash. A hand-over is the
+	// exception, because it starts the new server beside the old one.
 	s.duplicate = s.Lock.Besides() && !s.startedByHandOver()
 	if s.duplicate {
 		return false, nil
@@ -71,6 +73,7 @@ func (s *Started) countObservedStart(bake journal.Bake) error {
 	// An exec by the application itself is no crash, but leaves its watchdog behind.
 	isExec := s.isExecOf(bake.Process)
 	if isExec {
+		// A witness is a watchdog that only notes how the server exits.
 		stopWatchdog(cmp.Or(bake.WatchdogPID, bake.WitnessPID))
 	}
 
@@ -79,11 +82,11 @@ func (s *Started) countObservedStart(bake journal.Bake) error {
 		if j.Bake.Running && !isExec { // Running is still set if the preceding process did not announce its exit
 			j.Bake.CountExit(exit)
 		}
-		j.Bake.Killed = false
+		j.Bake.Killed = false // a kill by put-back concerns only the preceding process
 		j.Bake.Process = s.ProcessID
 
 		if countsExitFromStart(&j.Bake) {
-			j.Bake.Running = true
+			j.Bake.Running = true // a crash of this process counts even before the process has become healthy
 		}
 		s.forgetUnrelatedWatchdog(&j.Bake)
 	})

@@ -24,8 +24,8 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 // recordNoWayBack forbids a rollback from the running binary in the journal. It writes nothing if the journal knows of
 // no such rollback.
 func (s *Started) recordNoWayBack(ctx context.Context) error {
-	// The journal has two places for a rollback: New is the binary of the latest turn, and Kept is the rollback target
-	// that an earlier turn has left.
+	// The journal can describe two rollbacks. One removes New, the binary of the latest turn. The other, Kept, is left
+	// from an earlier turn, and removes the binary Kept.New.
 	state := s.Journal.Now()
 	if state.New == "" && state.Kept == nil {
 		return nil
@@ -35,18 +35,18 @@ func (s *Started) recordNoWayBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	hasKeptTarget := state.Kept != nil && running == state.Kept.New // Kept.New is the binary that would be rolled back
+	hasKeptTarget := state.Kept != nil && running == state.Kept.New
 	if running != state.New && !hasKeptTarget {
-		return nil
+		return nil // neither rollback would remove the running binary
 	}
 
 	return s.Journal.Edit(func(j *journal.Journal) {
 		if running == j.New { // the latest turn has installed this binary
 			j.NoWayBack = true
-			j.Unreadable = ""
+			j.Unreadable = "" // if set, Unreadable would make NoWayBack temporary
 		}
 		if j.Kept != nil && running == j.Kept.New {
-			// The turn that installed this binary is over, so mark the stored rollback target as unusable.
+			// An earlier turn has installed this binary. Shut forbids the rollback that is left from that turn.
 			shut := *j.Kept
 			shut.Shut = true
 			j.Kept = &shut

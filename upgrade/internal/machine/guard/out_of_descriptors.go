@@ -156,8 +156,10 @@ func (s *Started) watchDescriptors() {
 			state := s.Journal.Now()
 			switch {
 			case s.MayReject():
+				// The binary is on trial, and the trial performs the rollback.
 				s.Reject(why)
 			case state.Bakes() && state.AcceptedReversal().Allows():
+				// The binary is accepted, but still observed. It execs itself, and the new start performs the rollback.
 				s.restartAcceptedBinary(why)
 				exhaustedFor = 0 // the exec has failed, and is tried again later
 			}

@@ -30,12 +30,12 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 	return s.StartOver()
 }
 
-// failBake begins a rollback of the accepted binary in the journal, and returns its reason, why. If why is zero or a
-// rollback is impossible, it begins none and returns the zero Failure.
+// failBake begins a rollback of the accepted binary in the journal. It returns why if the rollback has begun, and the
+// zero Failure otherwise.
 func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
 	state := s.Journal.Now()
 	if why.Why == "" || !state.AcceptedReversal().Allows() {
-		return journal.Failure{}, nil
+		return journal.Failure{}, nil // the binary has not failed, or must not be rolled back
 	}
 
 	failed := state.Bake.Program // the digest of the accepted binary
@@ -55,7 +55,8 @@ func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Fa
 		return journal.Failure{}, err
 	}
 
-	// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
+	// The failed binary must not become a rollback target, so remove any copy of it under a versioned name.
+	// A later run may have made such a copy.
 	keep := func(v binfile.Version) bool { return !v.Is(failed) }
 	_ = swap.DropVersions(state.Executable(s.Program), keep)
 	return why, nil
@@ -97,8 +98,7 @@ func (s *Started) UndoBakeFailure(cause error) error {
 		return err
 	}
 
-	// The reinstallation works like a rollback. In a RollbackTarget, Old is the binary to install, and New the one to
-	// remove.
+	// The reinstallation works like a rollback, which installs Old and removes New.
 	reinstall := journal.RollbackTarget{
 		Old:        bake.Program, // install the binary that failed its bake time
 		OldVersion: bake.Version,
@@ -106,7 +106,7 @@ func (s *Started) UndoBakeFailure(cause error) error {
 		NewVersion: s.Identity.Version,
 	}
 
-	// Afterwards, an operator can still roll back to the binary that runs now.
+	// The opposite direction stays open, so that an operator can later roll back to the binary that runs now.
 	laterRollback := journal.RollbackTarget{
 		Run:        bake.Run,
 		Old:        running,
@@ -121,8 +121,12 @@ func (s *Started) UndoBakeFailure(cause error) error {
 		j.Kept = &laterRollback
 		j.Excused = true // do not blame this binary
 		j.Tell = nil     // do not report a rollback to the application
+
+		// The observation no longer shows a rollback, and the next start counts no crash.
 		j.Bake.Failed = ""
 		j.Bake.Running = false
+
+		// Another automatic rollback would meet the same unreadable data.
 		j.Bake.Barred = s.Identity.Version + " " + why.Why
 	})
 	if err != nil {

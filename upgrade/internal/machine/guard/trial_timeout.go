@@ -37,7 +37,8 @@ func (s *Started) watch(g journal.Guard) {
 			return
 
 		case <-survived.C:
-			// Once canary analysis has prolonged the trial, the start stays counted, so that late crashes add up too.
+			// A start that has survived normally leaves the count. keepCount prevents that once canary analysis has
+			// prolonged the trial, so that late crashes add up too.
 			if !s.keepCount() {
 				s.markSurvived(journal.Failure{})
 			}
@@ -54,6 +55,8 @@ func (s *Started) watch(g journal.Guard) {
 			if over := s.enforceDeadline(g); over {
 				return
 			}
+
+			// The binary has not failed, or cannot be rolled back. It stays on trial, and is judged again later.
 			s.Watchdog.Say(MsgExtend)
 			deadline.Reset(max(g.Confirm/10, time.Second))
 		}
