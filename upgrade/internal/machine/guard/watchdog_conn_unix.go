@@ -23,30 +23,33 @@ type WatchdogConn struct {
 }
 
 // releaseMissing makes the watchdog close the sockets that this process has not inherited, so that their addresses can
-// be bound again, and returns once they are closed. Call it after sending MsgBooted, to which the watchdog replies with
-// the sockets that it holds. A watchdog that does not reply is dismissed.
+// be bound again. It returns once they are closed. The caller must have sent MsgBooted.
 func (c *WatchdogConn) releaseMissing() {
 	link := c.Get()
 	if link == nil {
 		return
 	}
+
+	// The watchdog answers MsgBooted with the sockets that it holds.
 	held, replied := link.awaitHolds()
 	if !replied {
-		c.Over()
+		c.Over() // dismissing the silent watchdog closes all its sockets
 		return
 	}
 
 	self := SocketView{Process: "self"}
 	missing, known := self.Closed(held)
 	if !known {
-		missing = held // a copy that stays open could keep its address in use
+		missing = held // any of the watchdog's sockets might block an address, so all must go
 	}
 	if len(missing) == 0 {
 		return
 	}
 
 	link.sayClosed(missing, held)
-	link.Say(MsgBooted) // messages are handled in order, so the reply confirms the earlier ones
+
+	// The watchdog handles messages in order, so its answer to another MsgBooted proves that it has closed the sockets.
+	link.Say(MsgBooted)
 	if _, replied := link.awaitHolds(); !replied {
 		c.Over()
 	}

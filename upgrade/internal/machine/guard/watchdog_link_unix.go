@@ -77,12 +77,15 @@ func (l *Link) readReplies() {
 		case replyReady:
 			markReady()
 		case ReplyHolds:
+			// The rest of the line lists the sockets of which the watchdog holds copies.
 			line, _ := replies.ReadString('\n')
 			held := parseInodes(line)
 			select {
 			case l.holds <- held:
-			default: // nobody has waited for the last such reply
+			default: // an earlier list is still unread, and this loop must not block
 			}
+
+			// The watchdog must drop its copy whenever this process closes one of these sockets.
 			go l.reportClosed(held)
 		}
 	}

@@ -24,12 +24,12 @@ func endProbeSignals() {
 	}
 }
 
-// intercept catches signals until end is called. handle waits for the first signal, calls onSignal, and then raises the
-// signal again, so that it has its usual effect. An application that has a handler already gets that signal twice.
+// intercept starts catching signals, and returns two functions. handle waits for the first signal, and calls onSignal
+// before that signal has its usual effect. end stops the catching.
 func intercept(onSignal func(), signals ...os.Signal) (handle, end func()) {
 	caught := make(chan os.Signal, 1)
 	for _, sig := range signals {
-		if !signal.Ignored(sig) {
+		if !signal.Ignored(sig) { // an ignored signal must stay ignored, and Notify would enable it
 			signal.Notify(caught, sig)
 		}
 	}
@@ -47,6 +47,8 @@ func intercept(onSignal func(), signals ...os.Signal) (handle, end func()) {
 		}
 		onSignal()
 		end()
+
+		// The signal is raised again for its usual effect. An application with its own handler thus gets it twice.
 		_ = unix.Kill(os.Getpid(), sig.(unix.Signal))
 	}
 	return handle, end

@@ -24,26 +24,26 @@ func (v *SocketView) closed(inodes []uint64) (closed []uint64, known bool) {
 
 // rescanDescriptors rebuilds v.at from dir, the descriptor directory of the process, and returns the inodes that it has
 // not found there. known is false if the descriptors cannot be read.
-func (v *SocketView) rescanDescriptors(dir string, inodes []uint64) (closed []uint64, known bool) {
-	closed = inodes // each socket counts as closed until a scan finds it
+func (v *SocketView) rescanDescriptors(dir string, inodes []uint64) (missing []uint64, known bool) {
+	missing = inodes // the sockets that no scan has found yet
 	v.at = make(map[uint64]string, len(inodes))
 	found := func(inode uint64) bool { return v.at[inode] != "" }
 
 	// Scan twice, since a socket may get another descriptor during a scan.
-	for scan := 0; scan < 2 && len(closed) > 0; scan++ {
+	for scan := 0; scan < 2 && len(missing) > 0; scan++ {
 		names, err := readNames(dir)
 		if err != nil || len(names) == 0 { // an exiting process has no descriptors at all
 			return nil, false
 		}
 
 		for _, name := range names {
-			if inode := socketAt(dir, name); slices.Contains(closed, inode) {
+			if inode := socketAt(dir, name); slices.Contains(missing, inode) {
 				v.at[inode] = name
 			}
 		}
-		closed = slices.DeleteFunc(slices.Clone(closed), found)
+		missing = slices.DeleteFunc(slices.Clone(missing), found) // the clone leaves the caller's inodes intact
 	}
-	return closed, true
+	return missing, true
 }
 
 // readNames returns the names of the entries of dir, unsorted.

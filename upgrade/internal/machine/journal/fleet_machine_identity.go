@@ -47,12 +47,12 @@ type Fleet struct {
 	Outcomes []tracking.Outcome `json:"outcomes,omitempty"`
 }
 
-// Adopt assigns j to the machine identified by the Host, Name and Place of here. here.Member is an unused ID, or "" if
-// the application sets one.
+// Adopt assigns j to this machine, which is identified by here.Host, here.Name and here.Place. here.Member is a fresh
+// ID, or "" if the application sets the member's ID itself.
 //
-// A journal copied from another machine or fleet loses the state of the member that wrote it. Everything about the
-// binaries on disk stays: a trial, failures, Ran, and the limits on downgrades. Fleet.Shared stays too, so that this
-// machine does not announce another member's NoWayBack as its own.
+// A journal that was copied from another machine or fleet loses the state of the member that wrote it. It keeps
+// everything about the binaries on disk: a trial, failures, Fleet.Ran, and the limits on downgrades. It also keeps
+// Fleet.Shared, so that this machine does not announce another member's NoWayBack as its own.
 func (j *Journal) Adopt(here Fleet) {
 	// A value that is missing from the journal counts as a match.
 	writer := j.Fleet
@@ -72,11 +72,12 @@ func (j *Journal) Adopt(here Fleet) {
 		j.forgetMember()
 		generatedID := here.Member != "" && writer.Member != "" // the library, not the application, chooses the ID
 		if generatedID && !j.Idle() {
+			// A turn is in progress, and a member must keep its ID until the turn ends.
 			j.keepIdentityDuringTurn(writer)
 		}
 	}
 
-	if j.Fleet.Member == "" {
+	if j.Fleet.Member == "" { // the journal has never had an ID, or has just forgotten it
 		j.Fleet.Member = here.Member
 	}
 }

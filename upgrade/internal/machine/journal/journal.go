@@ -251,8 +251,8 @@ func (j Journal) TrialCanFail() bool {
 }
 
 // RolledBack returns the journal after a local rollback has restored the binary j.Old in place of the failed j.New.
-// kept reports that the file of the failed binary was kept.
-func (j Journal) RolledBack(kept bool) Journal {
+// fileRemains reports that the file of the failed binary is still on disk.
+func (j Journal) RolledBack(fileRemains bool) Journal {
 	j.NoteReturn()
 
 	next := j.WithoutTarget()
@@ -261,11 +261,12 @@ func (j Journal) RolledBack(kept bool) Journal {
 	next.PutBack = j.Why
 	next.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
 
-	if kept && j.failedAsRollbackTarget() { // the failed binary stays the target, for another attempt
+	if fileRemains && j.failedAsRollbackTarget() { // the failed binary stays the target, for another attempt
 		next.Kept = j.Kept
 	}
 
-	// A failed trial is reported by its run. Any other rollback has yet to be added to the history.
+	// A run reports only the failure of its own trial. This rollback needs a separate entry in the history if the
+	// failed binary came from a rollback (j.Back), or if its run has already ended.
 	if j.Back || j.HasEnded(j.Run) {
 		next.Unlisted = LocalRollback{
 			Run:    j.Run,
@@ -277,7 +278,7 @@ func (j Journal) RolledBack(kept bool) Journal {
 		}
 	}
 
-	if !j.Excused {
+	if !j.Excused { // the failure is the binary's own fault
 		next.Blame(FailedBinary{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
 	}
 	return next
@@ -296,14 +297,14 @@ func (j Journal) failedAsRollbackTarget() bool {
 // IsRollback reports whether a rollback installed New, from a kept binary or from its archive.
 func (j Journal) IsRollback() bool { return j.Back || j.FromArchive }
 
-// Revoked returns the journal for a local rollback of the accepted binary target.New to target.Old.
-//
-// The result looks like a failed rollback to target.New, because every library version can finish that: target.Old
-// notifies its application, records target.New as failed, and keeps its file.
+// Revoked returns the journal for a local rollback that removes the accepted binary target.New and restores target.Old.
+// The restored binary then notifies its application, records target.New as failed, and keeps that binary's file.
 func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
-	// The removed binary does not become the rollback target, or a cluster rollback would return to it rather than
-	// follow this member to the restored one.
+	// The removed binary must not become the rollback target. A cluster rollback would otherwise reinstall it.
 	next := j.WithoutTarget()
+
+	// Every library version can undo a rollback that has failed. So the journal pretends that a rollback has installed
+	// target.New (Back), and has failed.
 	next.BeginReturn(why)
 	next.Back = true
 	next.Guard = next.LastGuard

@@ -139,7 +139,7 @@ func (b Bake) Period() string {
 func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 	crashed = b.exitIsCrash(exit)
 
-	if crashed && b.Snapshot.Taking {
+	if crashed && b.Snapshot.Taking { // a crash during a snapshot is blamed on the snapshot code
 		b.Snapshot.Crashed = true
 	}
 	b.Snapshot.Taking = false
@@ -155,6 +155,7 @@ func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 		b.Panics++
 	}
 	if exit == crashlog.ExitUnknown && b.IsWatch() {
+		// This exit, outside a bake time, may have been intended. The count lets a later failure state that doubt.
 		b.Unknown++
 	}
 	if b.Leader.Leads { // crashes as the leader have their own limit

@@ -23,9 +23,8 @@ func (j Journal) counted() Journal {
 	return j
 }
 
-// Precount durably writes, to a temporary file, the journal that Count will store at the first start of the new binary.
-// Count then needs only a rename, which shortens the wait for clients. A failure is ignored, since it merely makes
-// Count slower.
+// Precount writes in advance the journal that Count will store at the first start of the new binary. Count then needs
+// only a rename, which shortens the wait for clients. Precount ignores failures, since they merely make Count slower.
 func (s *Store) Precount() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -39,7 +38,7 @@ func (s *Store) Precount() {
 		return
 	}
 
-	// The file gets its final name only once its content is synced.
+	// Count trusts the file at path to be durable, so the file gets that name only once its content is synced.
 	temp := path + "0"
 	if binfile.RemoveOwn(temp) != nil {
 		return

@@ -64,17 +64,17 @@ func (j *Journal) NoteSetback(version string, f Failure) {
 		Within:  guard.Confirm,
 		Took:    guard.Took,
 	}
-	if last.Version == version {
+	if last.Version == version { // the same version has failed again, in another run
 		setback.Repeats = last.Repeats + 1
 	}
 
 	// The previous binary is held to the limit that the release has exceeded.
 	switch f.cause() {
-	case CauseCrashes:
+	case CauseCrashes: // the release crashed too often after its acceptance
 		setback.Symptom = Crashes
 		setback.CrashesLeft = j.Bake.Limit
 		setback.Within = j.Bake.Time
-	case CauseStartLimit:
+	case CauseStartLimit: // the release had too many short-lived starts, each of which was allowed guard.Confirm
 		setback.Symptom = Crashes
 		setback.CrashesLeft = guard.Limit
 		setback.Within = time.Duration(guard.Limit) * guard.Confirm
@@ -82,7 +82,7 @@ func (j *Journal) NoteSetback(version string, f Failure) {
 		setback.Symptom = Crashes
 		setback.CrashesLeft = 1
 	case CauseUnready:
-		if guard.Confirm > 0 {
+		if guard.Confirm > 0 { // the previous binary can be found unready only against a time limit
 			setback.Symptom = Unready
 		}
 	}

@@ -23,12 +23,12 @@ func (j Journal) write(p binfile.Program, data []byte) error {
 	path := binfile.JournalPath(p)
 	spare := binfile.SparePath(p)
 
-	// Counting starts and rolling back must work even if the disk fills up after the swap, so reserve the space now.
+	// A rollback must be able to write the journal even on a full disk, so a spare file reserves the space in advance.
 	createsSpare := j.InFlight() && needsNewSpare(spare, len(data))
 	if createsSpare {
 		err := durable.MakeSpare(spare, len(data), 0o600)
-		// In later phases, proceeding without a spare is the lesser risk.
 		if err != nil && j.Phase == PhaseClaimed {
+			// The binary is not replaced yet, so the upgrade can stop safely. Later, going on is the lesser risk.
 			_ = binfile.RemoveOwn(spare)
 			return err
 		}
@@ -41,7 +41,7 @@ func (j Journal) write(p binfile.Program, data []byte) error {
 		return err
 	}
 
-	if !j.InFlight() {
+	if !j.InFlight() { // no rollback can need the spare any more
 		_ = binfile.RemoveOwn(spare) // if this fails, the next start sweeps it
 	}
 	return nil

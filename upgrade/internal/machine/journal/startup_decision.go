@@ -32,19 +32,18 @@ const (
 // Recovery decides what a starting process must do: serve, continue a trial, roll back, and so on. It depends only on
 // f. The package documentation shows it as a table.
 func (f Found) Recovery() recovery {
-	returning := f.Phase == PhaseReturning
-	if returning && f.Runs == swap.OldBinary {
-		return StartRolledBack
+	rollbackBegun := f.Phase == PhaseReturning
+	if rollbackBegun && f.Runs == swap.OldBinary {
+		return StartRolledBack // the rollback has already restored the old binary
 	}
 
-	// Only the new binary is judged, and only during its trial or an unfinished rollback.
 	if f.Runs != swap.NewBinary {
-		return StartServes
+		return StartServes // only the new binary is judged
 	}
 	installed := f.Phase == PhaseReplacing || f.Phase == PhaseRunning
 	onTrial := installed && !f.Confirmed
-	if !onTrial && !returning {
-		return StartServes
+	if !onTrial && !rollbackBegun {
+		return StartServes // the new binary has no trial or rollback to finish
 	}
 
 	// A start beside a running process is no evidence of failure.
@@ -52,12 +51,14 @@ func (f Found) Recovery() recovery {
 		return StartDuplicate
 	}
 
-	failed := returning || f.Spent || f.Unfit
+	// The new binary has failed if its rollback has begun, it has spent its allowed starts, or this process is unfit
+	// (has the wrong version or lacks capabilities).
+	failed := rollbackBegun || f.Spent || f.Unfit
 	if !failed {
 		return StartOnTrial
 	}
 	if !f.Reversal().Allows() {
-		return StartStuck
+		return StartStuck // the previous binary is gone, or cannot read the data any more
 	}
 	return StartRollsBack
 }

@@ -38,12 +38,16 @@ func Find(ctx context.Context, path, command string) *Server {
 		return nil
 	}
 
+	// Several processes may be the server. The first one supplies the command line and the log.
 	pids = likelyServers(pids)
 	s.cmdline = cmdlineOf(pids[0])
+
+	// A restarter of any of these processes might bring the server back.
 	for _, pid := range pids {
 		s.restarters = append(s.restarters, supervisor.RestartersOf(ctx, pid)...)
 	}
 
+	// If a restarter is a systemd unit, the server's output may be in that unit's log.
 	var unit supervisor.Unit
 	for _, r := range s.restarters {
 		if r.Unit.Name != "" {

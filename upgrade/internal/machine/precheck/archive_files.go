@@ -47,7 +47,7 @@ func (p Machine) unusedFiles() (names []string) {
 	}
 	binary, ok := p.releaseBinary()
 	if !ok {
-		return nil
+		return nil // the archive-platform check reports the missing binary
 	}
 
 	var all []string
@@ -55,7 +55,7 @@ func (p Machine) unusedFiles() (names []string) {
 		all = append(all, file.Name)
 	}
 	forThisPlatform := p.Release.For(p.Platform)
-	ofNoBuild := filekind.Of(all, p.names()).Unused
+	installedNowhere := filekind.Of(all, p.names()).Unused
 
 	for _, file := range p.Release.Files {
 		base := path.Base(file.Name)
@@ -67,7 +67,8 @@ func (p Machine) unusedFiles() (names []string) {
 			if !p.replacesCompanion(base) {
 				names = append(names, file.Name)
 			}
-		case slices.Contains(ofNoBuild, file.Name):
+		case slices.Contains(installedNowhere, file.Name):
+			// No server installs this file. A file under bin/ concerns only the machines of its own platform.
 			if p.isMeantForThisMachine(file) {
 				names = append(names, file.Name)
 			}

@@ -9,7 +9,7 @@ import (
 )
 
 // binaryShared checks that no other server has locked the same binary. Processes that run it without a lock are
-// subcommands, and do not count. Only a failure lists the machine's processes, which is costly, to name the server.
+// subcommands, and do not count.
 func (p Machine) binaryShared(context.Context) finding {
 	if p.Lock == nil {
 		return notRun("the binary is not locked: the server is not running, or its file system does not support locks")
@@ -23,6 +23,7 @@ func (p Machine) binaryShared(context.Context) finding {
 		return passes("no other server has locked it")
 	}
 
+	// Listing the machine's processes is costly, so the check looks for the other server only now.
 	seen := p.Program.Path + " is locked by another server"
 	command := sysinfo.ShellLine("sudo", "fuser", "-v", p.Program.Path)
 	if servers, _, _ := sysinfo.OthersRunning(p.Program.Info); len(servers) > 0 {

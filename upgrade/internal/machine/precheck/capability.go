@@ -29,8 +29,8 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	return p.canCopyCapabilities(ctx, text)
 }
 
-// canCopyCapabilities checks that the configured Copier can set text, the binary's file capabilities, on a test file at
-// the path of the binary's replacement.
+// canCopyCapabilities checks that the configured Copier can set the binary's file capabilities, given in text, on a
+// test file.
 func (p Machine) canCopyCapabilities(ctx context.Context, text string) finding {
 	const title = "The file capabilities of the binary cannot be copied to a new one."
 	if p.Copier == nil {
@@ -40,7 +40,7 @@ func (p Machine) canCopyCapabilities(ctx context.Context, text string) finding {
 			sysinfo.ShellLine("sudo", "setcap", "-r", p.Program.Path))
 	}
 
-	next := p.Program.NextPath()
+	next := p.Program.NextPath() // the test file takes the path of the new binary
 	err := p.Copier.Check(ctx, next, p.Program.Path)
 	switch {
 	case err == nil:
@@ -49,16 +49,17 @@ func (p Machine) canCopyCapabilities(ctx context.Context, text string) finding {
 		return fails(title, err.Error(), "Remove what an earlier upgrade left behind.",
 			sysinfo.ShellLine("sudo", "rm", next))
 	case errors.Is(err, fs.ErrPermission) && !isCapabilityError(err):
-		// The test file could not be created. Another check reports it if that is due to the directory.
+		// The Copier could not create the test file.
 		if writeErr := tryWrite(p.Program.Dir(), p.tryPrefix()); writeErr != nil {
 			return notRun("no test file can be created, see dir-writable")
 		}
+		// The directory is writable, so the refusal has another cause.
 	case errors.Is(err, capabilities.ErrNoNewPrivileges):
 		return fails(title, "it requires sudo, which cannot work under no-new-privileges",
 			"Have the service manager grant "+text+" instead, and remove it from the file.", p.ambientCommand(text))
 	}
 
-	// Otherwise, assume that sudo has refused the command.
+	// Any error that is still unexplained is taken to mean that sudo has refused the Copier's command.
 	return fails(title, text+": "+err.Error(),
 		"Allow "+sysinfo.CurrentUser()+" to run just that command without a password.", p.sudoersCommand())
 }
@@ -97,11 +98,12 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to lose.")
 	}
 
-	set, err := sysinfo.NoNewPrivs()
+	noNewPrivs, err := sysinfo.NoNewPrivs()
 	switch {
 	case err != nil:
 		return notRun("%v", err)
-	case !set:
+	case !noNewPrivs:
+		// The check passes. A nosuid mount only changes the message, since it disables the capabilities anyway.
 		if ignored, _ := sysinfo.IgnoresCapabilities(p.Program.Path); ignored {
 			return passes("%s is on a file system that is mounted nosuid", p.Program.Path).
 				titled("File capabilities have no effect on that file system, before or after an upgrade.")
@@ -109,6 +111,7 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 		return passes("no-new-privileges is not set")
 	}
 
+	// The flag is set, so an exec gains no capabilities from the file.
 	return fails("The binary has file capabilities, and the server runs under no-new-privileges.",
 		p.Program.Path+" has "+text,
 		"Have the service manager grant them instead (AmbientCapabilities= of systemd) "+

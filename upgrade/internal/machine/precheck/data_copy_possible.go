@@ -45,28 +45,29 @@ func withLinkWarning(f finding, need datafiles.Needs) finding {
 	return f
 }
 
-// canCopy checks that the application's data can be copied for a rollback: the permissions, the free space, and whether
-// a next binary with an older library version could make and restore the copy.
+// canCopy checks that the application's data can be copied for a rollback, and restored.
 func (p Machine) canCopy(need datafiles.Needs) finding {
 	if need.Obstacle != nil {
 		return fails("The data cannot be copied, or cannot be restored.", need.Obstacle.Error(),
 			"Give "+sysinfo.CurrentUser()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
 	}
 
-	f := passes("there is nothing to copy")
+	space := passes("there is nothing to copy")
 	if need.Files > 0 {
-		f = p.spaceForData(need)
+		space = p.spaceForData(need)
 	}
-	if f.Result == api.Fail {
-		return f
+	if space.Result == api.Fail {
+		return space
 	}
 
-	// An older library version supports fewer locations of the data.
+	// Older library versions can copy and restore the data only in some locations. That matters only if the next
+	// binary is known to have such a version.
 	suitsEveryVersion := need.EarlierCopies && need.EarlierRestores
 	if suitsEveryVersion || p.NextIsLegacy == nil || !p.NextIsLegacy() {
-		return f
+		return space
 	}
 
+	// The next binary has an older library version, which does not support this location.
 	return legacyDataFailure(need)
 }
 

@@ -29,7 +29,7 @@ func (p Machine) dirWritable(context.Context) finding {
 
 	err := tryWrite(dir, p.tryPrefix())
 	switch {
-	case err == nil && dir != p.Program.Dir():
+	case err == nil && dir != p.Program.Dir(): // with a custom Replacer, dir is the journal's directory
 		return passes("%s", description).titled("The server can create files where it keeps its journal.")
 	case err == nil:
 		return passes("%s", description)
@@ -37,8 +37,10 @@ func (p Machine) dirWritable(context.Context) finding {
 		return notRun("%s is missing, see binary-unchanged", dir)
 	case errors.Is(err, syscall.EROFS):
 		if mount, mountErr := sysinfo.MountOf(dir); mountErr == nil && mount.ReadOnly {
+			// The file-system check reports a read-only mount, so this check does not repeat it.
 			return notRun("%s is read-only, see file-system", dir)
 		}
+		// The mount is unknown or looks writable, so the file-system check does not explain the error.
 		return fails(title, err.Error(), "Make "+dir+" writable.", sysinfo.ShellLine("findmnt", "-T", dir))
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return fails(title, err.Error(), "Free up inodes as well as space, or raise the quota.",

@@ -28,7 +28,7 @@ func margin(need, total int64) int64 {
 // replaces.
 func (p Machine) binaryDirNeeds() (need int64, files int) {
 	if p.CustomReplacer {
-		return 0, 0
+		return 0, 0 // a custom Replacer is responsible for its own space
 	}
 
 	// Each replaced file needs space for its new version and for a copy of the old one.
@@ -41,13 +41,13 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 		}
 		nextSize, replaced := p.nextCompanionSize(companion, old.Size())
 		if !replaced {
-			continue
+			continue // the release has no such file
 		}
 		need += old.Size() + nextSize
 		files++
 	}
 
-	// An already prepared file is either removed or reused.
+	// A new binary may already be prepared. The upgrade removes or reuses that file, so its space counts as available.
 	return max(0, need-sysinfo.Allocated(p.Program.NextPath())), files
 }
 
@@ -158,34 +158,34 @@ const maxUncheckedWrite = 256 << 10
 
 // CheckSpace checks that the given numbers of bytes and files fit into dir, with a reserve for other writers.
 func CheckSpace(need, files int64, dir string) finding {
-	have, err := sysinfo.SpaceAt(dir)
+	disk, err := sysinfo.SpaceAt(dir)
 	if err != nil {
 		return spaceUnknown(dir, err)
 	}
 
-	reserve := margin(need, have.Total)
-	want := need + reserve
+	reserve := margin(need, disk.Total)
+	withReserve := need + reserve
 	showUsage := sysinfo.ShellLine("df", "-h", dir) + " && " +
 		sysinfo.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
-	if have.Free < want {
+	if disk.Free < withReserve {
 		seen := fmt.Sprintf("%s: %s free, %s needed (%s of that as a reserve)",
-			dir, humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(reserve))
-		todo := fmt.Sprintf("Free at least %s there.", humanize.Bytes(want-have.Free))
+			dir, humanize.Bytes(disk.Free), humanize.Bytes(withReserve), humanize.Bytes(reserve))
+		todo := fmt.Sprintf("Free at least %s there.", humanize.Bytes(withReserve-disk.Free))
 		f := fails("There is not enough free space on the disk.", seen, todo, showUsage)
-		f.Hopeless = have.Free < need // else only the reserve is missing
+		f.Hopeless = disk.Free < need // else only the reserve is missing
 		return f
 	}
 
-	countsInodes := have.Inodes >= 0
-	if countsInodes && have.Inodes < files {
-		seen := fmt.Sprintf("%s: %d inodes free, %d needed", dir, have.Inodes, files)
+	countsInodes := disk.Inodes >= 0
+	if countsInodes && disk.Inodes < files {
+		seen := fmt.Sprintf("%s: %d inodes free, %d needed", dir, disk.Inodes, files)
 		showInodes := sysinfo.ShellLine("df", "-i", dir) + " && " +
 			sysinfo.ShellLine("sudo", "du", "--inodes", "-x", "--max-depth=1", mountPoint(dir)) + " | sort -n"
 		return fails("There are not enough free inodes on the disk.", seen,
 			"Remove files there; each file uses one inode, whatever its size.", showInodes)
 	}
 
-	return passes("%s free, %s needed", humanize.Bytes(have.Free), humanize.Bytes(want))
+	return passes("%s free, %s needed", humanize.Bytes(disk.Free), humanize.Bytes(withReserve))
 }
 
 // spaceUnknown returns the finding for a directory whose free space could not be determined.

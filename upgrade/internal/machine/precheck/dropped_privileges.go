@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// keepsPrivileges stands in for a missing Startable hook. It warns if the new binary would inherit the privileges of
-// this process, and some were dropped since its start.
+// keepsPrivileges warns if the new binary would start without privileges that this process has dropped. It runs only
+// if the server has no Startable hook.
 func (p Machine) keepsPrivileges() finding {
 	dropped := ""
 	inheritsPrivileges := p.Method.InPlace || p.Method.Overlaps // otherwise the supervisor restarts the server
@@ -18,20 +18,21 @@ func (p Machine) keepsPrivileges() finding {
 		dropped = droppedPrivileges(p.Privileges, startup.CurrentPrivileges())
 	}
 	if dropped == "" {
+		// No loss of privileges is known, but only the hook could show that a start would work.
 		return notRun("the server has no Startable hook to check whether its settings would load")
 	}
 
-	then := "The supervisor then has to start the server again, with the privileges of its first start."
+	afterFailedStart := "The supervisor then has to start the server again, with the privileges of its first start."
 	switch {
-	case p.Method.Overlaps:
-		then = "This process then keeps serving."
-	case p.Method.Alone != nil && p.Method.Alone():
-		then = "Nothing would restart the server then: you would have to start it manually."
+	case p.Method.Overlaps: // this process still runs while the new one starts
+		afterFailedStart = "This process then keeps serving."
+	case p.Method.Alone != nil && p.Method.Alone(): // the server has no supervisor
+		afterFailedStart = "Nothing would restart the server then: you would have to start it manually."
 	}
 
 	f := fails("The server has dropped privileges since its start, and the new binary starts without them.", dropped,
 		"If a start needs those privileges, to read a key for example, the new binary fails, "+
-			"and so would the old one. "+then+" Continue only if a start works without them.", "")
+			"and so would the old one. "+afterFailedStart+" Continue only if a start works without them.", "")
 	f.Warns = true
 	return f
 }

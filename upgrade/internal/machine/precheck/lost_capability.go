@@ -43,8 +43,8 @@ func (p Machine) KeepsCapabilities(ctx context.Context) error {
 	return Refuse([]api.Check{p.check(ctx, q)})
 }
 
-// keepsCapabilities checks that the binary still has the file capabilities that it granted to this process at its start
-// (p.Grant).
+// keepsCapabilities checks that the binary still has the file capabilities in p.Grant, which this process got from it
+// at startup.
 func (p Machine) keepsCapabilities(context.Context) finding {
 	path := p.Program.Path
 	if p.Grant.set == 0 {
@@ -59,12 +59,13 @@ func (p Machine) keepsCapabilities(context.Context) finding {
 	lost := p.Grant.set &^ currentSet
 	setcapArgument := p.Grant.text // for the command that repairs the file
 
-	// A file raises its capabilities at exec only if it has the effective flag, which covers all of them.
+	// A file raises its capabilities at exec only if it has the effective flag.
 	if isEffective(currentText) {
-		// setcap replaces all capabilities, so repeat the current ones.
+		// The file's current capabilities work. setcap replaces them all, so the repair command must repeat them.
 		setcapArgument = currentText + " " + setcapArgument
 	} else if isEffective(p.Grant.text) {
-		lost = p.Grant.set // the file had the flag at the start, and has lost it
+		// The file has lost the flag since startup, so it raises none of the granted capabilities.
+		lost = p.Grant.set
 	}
 	if lost == 0 {
 		return passes("%s still has %v", path, p.Grant.set)

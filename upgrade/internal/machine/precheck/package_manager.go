@@ -41,12 +41,13 @@ func temporary(path string) bool {
 	})
 }
 
-// dpkgOwner returns the Debian package that lists path. A package may still
-// name /bin/x where /bin has become a link to /usr/bin.
+// dpkgOwner returns the Debian package that lists path, or "" if it finds none.
 func dpkgOwner(ctx context.Context, root, path string) string {
-	names := []string{"\n" + path + "\n"}
+	// A package's list has one path per line, so the newlines make only whole paths match.
+	wantedLines := []string{"\n" + path + "\n"}
 	if short, ok := strings.CutPrefix(path, "/usr"); ok {
-		names = append(names, "\n"+short+"\n")
+		// A package may still list /bin/x where /bin has become a link to /usr/bin.
+		wantedLines = append(wantedLines, "\n"+short+"\n")
 	}
 
 	lists, _ := filepath.Glob(filepath.Join("/", root, "var/lib/dpkg/info/*.list"))
@@ -58,8 +59,8 @@ func dpkgOwner(ctx context.Context, root, path string) string {
 		if err != nil {
 			continue
 		}
-		for _, n := range names {
-			if bytes.Contains(text, []byte(n)) {
+		for _, line := range wantedLines {
+			if bytes.Contains(text, []byte(line)) {
 				return strings.TrimSuffix(filepath.Base(list), ".list")
 			}
 		}

@@ -253,25 +253,27 @@ func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
 // runBounded runs the check q, and abandons it when its time limit has passed or ctx is done.
 func (p Machine) runBounded(ctx context.Context, q prereq) finding {
 	limit := p.limitOf(q)
-	bounded := ctx
+	checkCtx := ctx
 	if limit > 0 {
 		var cancel context.CancelFunc
-		bounded, cancel = context.WithTimeout(ctx, limit)
+		checkCtx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
 
-	// The check may block in a system call, which no context can interrupt.
+	// The check runs in a goroutine, because it may block in a system call, which no context can interrupt.
 	done := make(chan finding, 1)
-	go func() { done <- q.run(bounded) }()
+	go func() { done <- q.run(checkCtx) }()
 	select {
 	case f := <-done:
 		return f
-	case <-bounded.Done():
+	case <-checkCtx.Done():
 	}
 
-	if ctx.Err() != nil {
+	if ctx.Err() != nil { // the caller has given up, so the check is not at fault
 		return notRun("not checked: %v", context.Cause(ctx))
 	}
+
+	// The check has exceeded its own time limit.
 	seen := fmt.Sprintf("no answer within %v", limit)
 	if q.overdue != nil {
 		return q.overdue(seen)
