@@ -33,12 +33,14 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 		return notRun("%s cannot be checked in advance", p.Method.Name)
 	}
 
-	onlySuccess := func(err error) bool { return err == nil } // every error is retried
-	err := p.checkMethod(ctx, onlySuccess)
+	// checkMethod repeats the Check a few times, until its result is acceptable.
+	acceptable := func(err error) bool { return err == nil }
+	err := p.checkMethod(ctx, acceptable)
 	if err == nil {
 		return passes("%s", p.Method.Name)
 	}
 
+	// A missing binary is not the restart method's fault, and the check binary-unchanged reports it.
 	_, statErr := os.Lstat(p.Program.Path)
 	if errors.Is(err, fs.ErrNotExist) && errors.Is(statErr, fs.ErrNotExist) {
 		return notRun("%s is missing, see binary-unchanged", p.Program.Path)

@@ -16,16 +16,20 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 		return notRun("%s cannot determine this", p.Method.Name)
 	}
 
+	// A rollback takes StartLimit failed starts, and one more start that restores the previous binary. A negative
+	// StartLimit disables the rollback, which Policy expects as 0.
 	err := p.Method.Policy(supervisor.WithStarts(ctx, max(0, p.StartLimit+1)))
 	if err == nil {
 		return passes("no setting that prevents it was detected")
 	}
+
 	var unsupervised interface{ Unsupervised() }
-	if errors.As(err, &unsupervised) {
+	if errors.As(err, &unsupervised) { // a server without a supervisor has no policy that could be wrong
 		return passes("%v", err).titled(p.withoutSupervisor())
 	}
+
 	var policy *restart.PolicyError
-	if !errors.As(err, &policy) {
+	if !errors.As(err, &policy) { // the method could not determine the policy
 		return notRun("%v", err)
 	}
 

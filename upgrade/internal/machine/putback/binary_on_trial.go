@@ -29,15 +29,16 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 	p.From = j.NewVersion
 	p.To = j.OldVersion
 
-	// p.file identifies the server to stop. So far it is the installed file, but the journal knows the file of the
-	// binary on trial (j.NewFile).
+	// The server to stop is the process that runs from p.file. The caller has set p.file to the installed file.
 	if f.Recovery() == journal.StartRolledBack {
+		// The installed file is already the restored binary, so it cannot identify the server to stop.
 		p.RolledBack = true
-		p.file = j.NewFile // even if that is zero, because the installed file is already the restored binary
+		p.file = j.NewFile // the file of the binary on trial, or zero if the journal has not recorded it
 		if st, err := readInventory(ctx, s, f); err == nil {
 			p.Others = st.versions()
 		}
 	} else if j.NewFile != (binfile.Stamp{}) {
+		// The journal has recorded the file of the binary on trial, which takes precedence over the installed file.
 		p.file = j.NewFile
 	}
 	return nil

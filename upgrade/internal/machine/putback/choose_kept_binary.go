@@ -82,6 +82,8 @@ func readInventory(ctx context.Context, started *guard.Started, found journal.Fo
 	}
 
 	inv.journal = state
+
+	// A rollback may have restored the files, although the journal does not show that yet.
 	if found.Recovery() == journal.StartRolledBack {
 		inv.assumeRollbackRecorded(state, previousDigest)
 	}
@@ -151,6 +153,8 @@ func (st *inventory) versions() (all []string) {
 
 // choose returns the kept binary that has the version to, or the default choice if to is "". The error is an *Obstacle.
 func (st *inventory) choose(to string) (keptBinary, error) {
+	// A rollback is impossible if the installed binary has declared that its predecessor cannot read the data (Shut).
+	// It also needs a kept binary, and the installed version, which the journal will record as failed.
 	target := st.target
 	answer := reversal.Decide(reversal.Facts{
 		reversal.Migrated: target != nil && target.Shut,
@@ -208,15 +212,15 @@ func (st *inventory) nothingKept() error {
 		return &Obstacle{Reason: NoPrevious,
 			Why: fmt.Sprintf("%s was kept as %s, but that file is missing or was changed", st.target.OldVersion, previous)}
 	case st.journal.Target() != nil || hasUsable:
-		// The installed binary is not recognized: the journal has a rollback target only for another binary, or a
-		// usable binary is kept but the installed version is unknown.
+		// The installed binary is not recognized. Either the journal's rollback target belongs to another binary, or
+		// the installed version is unknown, since a usable kept binary would otherwise have been chosen.
 		return &Obstacle{Reason: NoPrevious,
 			Why: "the binary was replaced manually, or is damaged; the version kept before that is " + previous}
 	case hasPrevious: // the file exists, but is no usable rollback target
 		return &Obstacle{Reason: NoPrevious, Why: "no previous binary is kept"}
 	case st.journal.Floor > 0 || st.journal.Signed:
-		// These fields show that a release was accepted here. Only a commit then removes both the previous binary and
-		// its entry in the journal.
+		// These fields show that a release was accepted here, so a previous binary once existed. Now both its file and
+		// its entry in the journal are gone, and only a commit removes both.
 		return &Obstacle{Reason: Committed, Why: "the upgrade was committed, which removed the previous binary"}
 	}
 	return &Obstacle{Reason: NotOnTrial, Why: "no binary is on trial there, and no previous binary is kept"}

@@ -84,7 +84,8 @@ func open(pid int, g *journal.Guard) (*process, error) {
 		p.umask = g.Umask
 	}
 
-	if inOurUserNamespace(pid) { // any user can gain ambient capabilities in a new namespace, so don't copy those
+	// Ambient capabilities are copied only within our user namespace, because any user can gain them in a new one.
+	if inOurUserNamespace(pid) {
 		p.ambient = p.capabilities("CapAmb")
 	}
 	p.openOutputFiles()

@@ -29,14 +29,17 @@ func (p *Plan) whileFrozen(ctx context.Context, change func() error) error {
 		err = change()
 	}
 
+	// Regain root for the rest, because /proc may deny the server's own user access to the server.
 	defer p.asRoot()()
-	if err != nil && !p.moved {
+
+	if err != nil && !p.moved { // the failure has left the data untouched, so the server can continue
 		for _, server := range p.frozen {
 			server.resume()
 		}
 		return err
 	}
 
+	// The call of change has succeeded, or has failed after it began to replace the server's data.
 	return p.killFrozenServers(ctx, err)
 }
 

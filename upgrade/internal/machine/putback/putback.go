@@ -201,17 +201,19 @@ func inspect(path string) (*guard.Started, journal.Found, error) {
 	}
 	started.Program = program
 
+	// The changes to this copy of the journal are only pretended: inspect does not save them.
 	pretended, err := started.Journal.Open(program)
 	if err != nil {
 		program.Close()
 		return nil, journal.Found{}, err
 	}
 
-	// Pretend that a binary on trial has used up its allowed starts, so that the startup rules call for a rollback
-	// wherever one is possible. Also clear any veto of the Readable hook: the operator overrules the hook, which may be
-	// what is broken.
+	// Pretend that a binary on trial has used up its allowed starts. The startup rules then call for a rollback
+	// wherever one is possible.
 	pretended.Guard = &journal.Guard{Limit: 1}
 	pretended.Starts = 1
+
+	// Clear any veto of the Readable hook. The operator overrules the hook, because the hook itself may be broken.
 	pretended.NoteReadable("")
 
 	const unfit = false // the self-check does not apply to this command

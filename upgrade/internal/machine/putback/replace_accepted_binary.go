@@ -36,7 +36,8 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 	}
 	defer started.Program.Close()
 
-	// The server may have changed the files since the plan was made.
+	// The server may have changed the files since the plan was made, so check them again. A binary that a rollback has
+	// restored (StartRolledBack) counts as accepted, because it is not on trial.
 	recovery := found.Recovery()
 	accepted := recovery == journal.StartServes || recovery == journal.StartRolledBack
 	if !p.inPlace() || !accepted {
@@ -58,8 +59,8 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 		NewVersion: inv.version,
 	}
 
-	// An exchange installs the previous binary, so a binary that is stored under a versioned name must become that
-	// first.
+	// An exchange can install only the previous binary. A binary that is stored under a versioned name must therefore
+	// become the previous one.
 	if chosen.named {
 		if err := inv.makePrevious(ctx, target); err != nil {
 			return "", err
@@ -98,10 +99,10 @@ func (p *Plan) exchange(ctx context.Context, st *inventory, target journal.Rollb
 		return "", nil
 	}
 
-	// A later run may have kept the removed binary under a versioned name too. Remove that name, so that it does not
-	// become a rollback target.
-	keep := func(v binfile.Version) bool { return !v.Is(st.digest) }
-	_ = swap.DropVersions(st.files, keep)
+	// The server may also have kept the removed binary under a versioned name. That name would make it a rollback
+	// target, so only the names of other binaries stay.
+	isOtherBinary := func(v binfile.Version) bool { return !v.Is(st.digest) }
+	_ = swap.DropVersions(st.files, isOtherBinary)
 	return program.PreviousPath(), nil
 }
 

@@ -56,7 +56,7 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 // the version that the operator has asked for, or "".
 func (p *Plan) chooseDataOnly(st *inventory, to string) error {
 	installed, outcome := p.installedAndOutcome(st)
-	if installed == "" {
+	if installed == "" { // the version is unknown, so no copy of the data can be matched to it
 		return nil
 	}
 

@@ -25,8 +25,8 @@ const (
 // Origin determines whether the file described by info is the old binary, the new binary or neither. It calls digest
 // only if inode, size and time do not decide, because hashing takes longer than starting a server.
 func (p Pair) Origin(info durable.Info, digest func() (archive.Digest, error)) (Origin, error) {
-	// If the two binaries are identical, any file with their content counts as the new one. The stamps could answer
-	// OldBinary, so skip them in that case.
+	// The file stamps (inode, size and time) can decide only between binaries that differ. Identical binaries go on to
+	// the digest, which counts both as the new one.
 	if p.Old != p.New {
 		if p.NewFile.File(info) {
 			return NewBinary, nil

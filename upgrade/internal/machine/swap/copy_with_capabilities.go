@@ -141,10 +141,11 @@ func copyChunks(ctx context.Context, dst io.Writer, src io.Reader, size int64,
 		}
 
 		buf := <-free
-		if buf == nil {
+		if buf == nil { // each buffer is allocated on its first use
 			buf = make([]byte, min(chunkSize, size))
 		}
-		chunk := buf[:min(int64(cap(buf)), left)]
+
+		chunk := buf[:min(int64(cap(buf)), left)] // the last chunk may be shorter than the buffer
 		if err := fillChunk(src, chunk); err != nil {
 			return fmt.Errorf("read, %d bytes short: %w", left, err)
 		}

@@ -31,6 +31,8 @@ func (s *swap) discard(ctx context.Context) error {
 // abandonCommit leaves the installed and previous files consistent after a Commit of list that may have stopped at any
 // point, so that the prepared files can be removed.
 func (s *swap) abandonCommit(ctx context.Context, list *List) error {
+	// The Commit may have turned only some of the replaced files into previous files. The others must follow, or the
+	// previous files would mix two releases.
 	if err := s.finishRotation(list); err != nil {
 		return err
 	}
@@ -42,12 +44,14 @@ func (s *swap) abandonCommit(ctx context.Context, list *List) error {
 	if !waiting { // the Commit is complete, so there is nothing to undo
 		return nil
 	}
+
+	// The old binary is still installed, so it needs its old companions back.
 	if err := s.undoCompanions(ctx, list); err != nil {
 		return err
 	}
 
-	// Invalidate the list first, so that a process that resumes after a crash does not mistake half-removed files
-	// for a partial Commit. A rename works even on a full disk.
+	// Invalidate the list before the caller removes the prepared files. After a crash, a valid list with missing files
+	// would look like a partial Commit. A rename works even on a full disk.
 	if err := s.fs.Rename(binfile.ListPath(s.binary), binfile.RetiredPath(s.binary)); err != nil {
 		return err
 	}
@@ -134,12 +138,12 @@ func (s *swap) undoCompanion(ctx context.Context, l *List, f listFile) (restored
 		return false, nil
 	}
 
-	installed, err := s.isNew(ctx, f, now)
+	replacedByCommit, err := s.isNew(ctx, f, now)
 	if err != nil {
 		return false, err
 	}
-	if !installed {
-		return false, nil // replaced externally
+	if !replacedByCommit {
+		return false, nil // someone else has replaced the companion, so it stays
 	}
 
 	from := companion.PreviousPath()
@@ -147,7 +151,7 @@ func (s *swap) undoCompanion(ctx context.Context, l *List, f listFile) (restored
 		from = binfile.KeptPath(companion)
 	}
 	restored, err = s.restoreFile(ctx, companion, from)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a missing old file is no error: there is nothing to restore
 		return false, fmt.Errorf("restore %s: %w", f.Name, err)
 	}
 	return restored, nil

@@ -109,12 +109,15 @@ func (s *swap) copyXattrs(f, like durable.File, name string) error {
 		return err
 	}
 
+	// The SELinux policy labels the new file, so a different label is only reported.
 	if !bytes.Equal(want[attrSELinux], have[attrSELinux]) {
 		oldLabel := bytes.TrimRight(want[attrSELinux], "\x00")
 		newLabel := bytes.TrimRight(have[attrSELinux], "\x00")
 		s.note("the security label of %s was %q and that of the new file is %q; "+
 			"run restorecon on it if the policy requires another.", filepath.Base(name), oldLabel, newLabel)
 	}
+
+	// IMA and EVM signatures are valid only for the old content. Capabilities are copied in a later step.
 	for _, skip := range []string{attrIMA, attrEVM, attrCapability, attrSELinux} {
 		delete(want, skip)
 		delete(have, skip)
@@ -123,8 +126,8 @@ func (s *swap) copyXattrs(f, like durable.File, name string) error {
 	return s.applyXattrs(f, have, want, name)
 }
 
-// applyXattrs changes the extended attributes of f from have to want, which it modifies. An attribute that the kernel
-// refuses only adds a note about the file at the path name.
+// applyXattrs changes the extended attributes of f from have to want. It may add entries to the map want. If the kernel
+// refuses an attribute, applyXattrs adds a note instead of failing. name is the path to use in that note.
 func (s *swap) applyXattrs(f durable.File, have, want map[string][]byte, name string) error {
 	// Remove the attributes that only f has, by setting them to nil. An ACL that f has inherited from its directory
 	// could otherwise grant permissions that the old file did not.
@@ -135,9 +138,9 @@ func (s *swap) applyXattrs(f durable.File, have, want map[string][]byte, name st
 	}
 
 	for _, attr := range slices.Sorted(maps.Keys(want)) {
-		value := want[attr]
+		value := want[attr] // nil removes the attribute
 		current, isSet := have[attr]
-		if isSet && value != nil && bytes.Equal(current, value) {
+		if isSet && value != nil && bytes.Equal(current, value) { // f already has the wanted value
 			continue
 		}
 

@@ -99,8 +99,8 @@ func (s *swap) withCompanions(binary target, p archive.Platform,
 			continue
 		}
 
-		// This companion stays. If the old binary becomes the previous one, a previous file of the companion would no
-		// longer match it.
+		// This companion stays. With binary.keep, the old binary becomes the previous one. An existing previous file of
+		// the companion would not match that binary, so it must go.
 		_, hasPrevious, err := s.lstat(companion.PreviousPath())
 		if err != nil {
 			return nil, nil, err
@@ -126,7 +126,7 @@ func (s *swap) companionTarget(companion binfile.Program, platform archive.Platf
 	file, inRelease := files[name]
 	switch {
 	case slices.Contains(s.former, name):
-		// Only an earlier release listed it.
+		// Only an earlier release listed this companion, so it is skipped without a note.
 	case !exists:
 		s.note("companion %s is not installed next to the server; skipped.", name)
 	case !info.Mode.IsRegular():
@@ -203,7 +203,7 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, creat
 		return err
 	}
 
-	// Preserve the old files before the new ones exist: if keep has to copy a file, it creates the copy at NextPath.
+	// Preserve the old files first. That may take a temporary copy at NextPath, which the new files occupy afterwards.
 	if err := s.keepReplacedFiles(ctx, targets, l); err != nil {
 		return err
 	}

@@ -87,7 +87,8 @@ func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error)
 		return s.copyPreviousToNext(ctx, t)
 	}
 
-	// If another server has locked the previous file, a link would make the next process run from that same file.
+	// Servers detect each other by a lock on the file from which they run. If another server has locked the previous
+	// file, a link to it would be locked too. A copy lets the next process start from an unlocked file.
 	if !s.isRunning(previous) && sysinfo.Locked(t.PreviousPath()) {
 		s.note("another server still runs from the previous %s; a copy of it is put in place.", t.Base())
 		return s.copyPreviousToNext(ctx, t)

@@ -91,8 +91,9 @@ func parseList(data []byte, server string) *List {
 		return nil
 	}
 
-	last := &list.Files[len(list.Files)-1] // always the server's binary
-	if last.Name == nameAfterJSON(server) {
+	// The last file must be the server's binary.
+	last := &list.Files[len(list.Files)-1]
+	if last.Name == nameAfterJSON(server) { // JSON alters a name that is not valid UTF-8, so restore the real name
 		last.Name = server
 	}
 	if last.Name != server {
@@ -136,7 +137,7 @@ func (s *swap) storeList(l *List) error {
 	}
 
 	path := binfile.ListPath(s.binary)
-	temp := binfile.RetiredPath(s.binary)
+	temp := binfile.RetiredPath(s.binary) // the list's temporary name, under which it permits no Commit
 	if err := s.remove(temp); err != nil {
 		return err
 	}

@@ -44,9 +44,11 @@ func (s *swap) previousPath() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
+	// A rollback renames the prepared binary into place, and then the replaced binary from KeptPath to PreviousPath.
 	if hasKept && !stillPrepared {
-		// The rollback's Commit has installed its binary, but has not renamed the replaced one from KeptPath to
-		// PreviousPath. Restore would complete that rename first.
+		// The rollback has stopped between these two renames. Restore would finish the second one, and so restore the
+		// binary that is now at KeptPath.
 		return binfile.KeptPath(s.binary), nil
 	}
 	return path, nil

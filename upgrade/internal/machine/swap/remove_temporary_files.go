@@ -30,7 +30,8 @@ func (s *swap) sweep(ctx context.Context) error {
 		return s.sweepUnlisted(list)
 	}
 
-	// The preparation was committed or discarded, and only its list was left to remove.
+	// No file waits to be installed, so the preparation was committed or discarded. An interrupted Commit may still
+	// have to turn the replaced files into the previous ones.
 	if err := s.finishRotation(list); err != nil {
 		return err
 	}
