@@ -15,8 +15,8 @@ func Exchange(e *Executable, ctx context.Context, p Pair) error {
 	return e.do("restore", func(s *swap) error { return s.exchange(ctx, p) })
 }
 
-// exchange undoes a rollback. It reinstalls the binary that ran before the rollback (p.Old). If possible, it keeps the
-// rollback's target (p.New) as the previous binary.
+// exchange undoes a rollback, which has replaced the binary p.Old by its target p.New. It reinstalls p.Old, and keeps
+// the target as the previous binary if possible.
 func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -29,14 +29,16 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	}
 
 	const syncDir = true
-	_, hasPrevious, statErr := s.lstat(s.binary.PreviousPath())
-	if statErr == nil && !hasPrevious {
-		return s.restore(ctx, syncDir) // reports the missing binary
+
+	// p.Old should be kept as the previous binary. If that file is missing, restore only returns the error for it.
+	_, hasPrevious, err := s.lstat(s.binary.PreviousPath())
+	if err == nil && !hasPrevious {
+		return s.restore(ctx, syncDir)
 	}
 
-	// Set the rollback's target aside, provided that the installed binary could be examined.
+	// The installed binary is set aside as the target only if origin could examine it.
 	isSetAside := originErr == nil && s.SetAside(ctx) == nil
-	if !isSetAside {
+	if !isSetAside { // serving again matters more than keeping the target
 		return s.restoreWithoutTarget(ctx)
 	}
 

@@ -49,7 +49,7 @@ func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool
 		}
 		isCompanion := file.Path != s.binary.Path
 		isFile := exists && info.Mode.IsRegular()
-		if isCompanion && !isFile {
+		if isCompanion && !isFile { // a companion may be absent; only the binary is required
 			continue
 		}
 

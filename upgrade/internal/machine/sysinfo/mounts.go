@@ -41,7 +41,7 @@ func parseMounts(text []byte) []mountLine {
 		if err != nil {
 			continue
 		}
-		parent, _ := strconv.ParseUint(ofMount[1], 10, 64) // 0 is no mount
+		parent, _ := strconv.ParseUint(ofMount[1], 10, 64) // text that is no number gives 0, which stands for no parent
 
 		mount := mountLine{
 			id:      id,
@@ -50,7 +50,7 @@ func parseMounts(text []byte) []mountLine {
 			typ:     ofSystem[0],
 			options: strings.Split(ofMount[5], ","),
 		}
-		if len(ofSystem) > 2 {
+		if len(ofSystem) > 2 { // the line is usable even without the options of the file system
 			mount.super = strings.Split(ofSystem[2], ",")
 		}
 		all = append(all, mount)

@@ -87,6 +87,8 @@ func MountOf(path string) (Mount, error) {
 		ReadOnly: disk.Flags&unix.MS_RDONLY != 0,
 		NoExec:   disk.Flags&unix.MS_NOEXEC != 0,
 	}
+
+	// statfs gives the type only as a number. These two names are the fallback if mountinfo has no line for path.
 	switch uint32(disk.Type) {
 	case unix.OVERLAYFS_SUPER_MAGIC:
 		mount.Type = "overlay"
@@ -94,10 +96,12 @@ func MountOf(path string) (Mount, error) {
 		mount.Type = "aufs"
 	}
 
-	// statfs has supplied the essential fields, so the rest is optional.
+	// mountinfo adds the details. They are optional, because statfs has supplied the essential fields.
 	if line, ok := mountLineOf(path); ok {
 		mount.Point = line.point
 		mount.Type = line.typ
+
+		// If the mount is read-only, the options of the file system show whether that is read-only too.
 		mount.FSReadOnly = mount.ReadOnly && slices.Contains(line.super, "ro")
 	}
 	return mount, nil

@@ -82,20 +82,20 @@ func (w *watchdog) restart(how string, killed bool) int {
 	}
 	state := started.Journal.Now() // a snapshot, which does not count this exit
 
-	// A last voter that has crashed on a log entry of the new leader escapes by installing its prepared binary.
+	// The last voter has crashed on a log entry of the new leader. Its way out is to install its prepared binary.
 	if started.CrashedInApply() && !w.stoppedOnRequest() {
 		return w.escape(started)
 	}
 
-	// The watchdog must restart a server that it has killed, even if the observation is over.
+	// The watchdog is responsible while the observation lasts. Afterwards it only restarts a server that it has killed.
 	responsible := state.Bake.Active() || killed
 	if !responsible || w.stoppedOnRequest() {
 		return 0
 	}
 
 	if !state.Bakes() {
-		// The exit does not count against the bake time here. If a turn or put-back has changed the files, the next
-		// start handles the exit.
+		// This exit cannot lead to a rollback here. Either the observation is over, or a turn or put-back has changed
+		// the files. In the second case, the next start handles the exit.
 		return w.restartWithoutRollback(ctx, started, state, how, nil)
 	}
 	return w.recoverFromCrash(ctx, started, state, how)
@@ -111,10 +111,11 @@ func (w *watchdog) recoverFromCrash(ctx context.Context, started *guard.Started,
 		w.log("it has exited cleanly, and is not started again")
 		return 0
 	}
-	if err != nil {
+	if err != nil { // the crash could not be counted, so the watchdog only restarts the server
 		return w.restartWithoutRollback(ctx, started, state, how, err)
 	}
 
+	// FailBake begins a rollback, and returns the reason, if the binary has crashed too often.
 	failure, err := started.FailBake(ctx)
 	if failure.Why == "" { // no rollback is due, or none is possible
 		return w.restartWithoutRollback(ctx, started, state, how, err)

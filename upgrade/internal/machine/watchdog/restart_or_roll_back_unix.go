@@ -93,8 +93,8 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 		return w.logError(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why.Why, err))
 	}
 
-	// A server that has died after it was confirmed is no longer the watchdog's concern, unless the watchdog has killed
-	// it or monitors a restart.
+	// The watchdog's job normally ends when the server is confirmed. It still has to start a server that it has killed
+	// itself, or whose restart it monitors.
 	if diedConfirmed(found) && !killed && !w.Restart {
 		return 0
 	}
@@ -115,6 +115,7 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 
 	// The files stay as they are: a rollback is unnecessary, impossible, or has already restored them.
 	if found.Recovery() == journal.StartRolledBack && !killed {
+		// The server had restored the files, and then died on its own. The reason should say so.
 		why = why.Reword("died during its rollback (%s)", w.describeExit())
 	}
 	w.log("it " + why.Why + "; the watchdog starts the installed binary")

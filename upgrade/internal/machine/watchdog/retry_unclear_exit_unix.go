@@ -52,12 +52,12 @@ func (w *watchdog) startAgain(s *guard.Started, failure journal.Failure) int {
 	// The first start does not count toward the start limit. If this edit fails, it merely stays counted.
 	_ = s.Journal.Edit(func(j *journal.Journal) { j.Starts = max(0, j.Starts-1) })
 
-	// Pass the sockets to the new watchdog: linkEntry calls Lend.
+	// The new watchdog needs the lent sockets too.
 	nextWatchdog.Lend = w.lent.lendOn
-	env := append(w.env, linkEntry(s, nextWatchdog))
+	env := append(w.env, linkEntry(s, nextWatchdog)) // stores nextWatchdog in s.Watchdog, and calls its Lend
 	w.lent.reportClosed(nextWatchdog)
 
-	if w.stoppedOnRequest() {
+	if w.stoppedOnRequest() { // a server that was asked to stop must not start again
 		s.Watchdog.Over() // dismisses the new watchdog
 		return 0
 	}

@@ -80,14 +80,15 @@ func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 
 	stoppedBySignal := signaled && (sig == unix.SIGHUP || isStopSignal(sig))
 	killed := signaled && sig == unix.SIGKILL
-	crashedBySignal := signaled && !killed // such as SIGSEGV; the first case below takes the stop signals
-	hangUpAge := died.Sub(l.hangUp())      // negative if the SIGHUP came after the exit
+	signaledExceptKill := signaled && !killed
+	hangUpAge := died.Sub(l.hangUp()) // negative if the SIGHUP came after the exit
 
 	switch {
 	case stoppedBySignal:
 		return true
-	case crashedBySignal || code == panicked:
-		// A crash counts as requested only right after a stop signal.
+	case signaledExceptKill || code == panicked:
+		// The server has crashed, by a signal such as SIGSEGV or by a panic. That counts as requested only right after
+		// a stop signal.
 		return l.stopAge(died) < reactionTime
 	case l.stopAge(died) < shutdownTime:
 		// Any other exit may be the end of the shutdown that a stop signal began.
@@ -96,6 +97,8 @@ func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 	case killed: // no stop signal explains the exit, and SIGHUP does not lead to a SIGKILL
 		return false
 	}
+
+	// The server has exited by itself, without a panic or a recent stop signal. Only a SIGHUP can still explain that.
 	return hangUpExplains(code, hangUpAge)
 }
 

@@ -198,11 +198,12 @@ func (s *heldSockets) reportClosed(next *guard.Link) {
 // briefly while a process exits.
 const maxUnseen = 10
 
-// releaseClosed closes the watchdog's copies of sockets that the new binary has closed, for older library versions that
-// do not report this. If the server's sockets cannot be inspected, it closes all copies once the server has reached
-// Boot.
+// releaseClosed closes the watchdog's copies of the sockets that the new binary has closed. It finds those by
+// inspecting the server, because older library versions do not report them.
 func (w *watchdog) releaseClosed() {
 	copies := w.lent
+
+	// The inspection is needless without copies, before the new binary runs, or if that binary sends reports.
 	if copies == nil || !w.execed || w.reportsClosed {
 		return
 	}
@@ -225,7 +226,8 @@ func (w *watchdog) releaseClosed() {
 		}
 	}
 
-	// If the inspection keeps failing, close all copies: one might block an address that the server has given up.
+	// If the inspection keeps failing once the server has reached Boot, close all copies. Any of them might block an
+	// address that the server has given up.
 	if w.booted && copies.unseen > maxUnseen {
 		copies.release()
 	}

@@ -64,6 +64,8 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	serverPID := strconv.Itoa(os.Getpid())
 	env = append(env, WatchEnv+"=3:"+serverPID)
 	if !c.Witness && hasReplacer.Load() {
+		// The watchdog may have to roll back, which a witness never does. For that it needs the application's Replacer,
+		// so it must wait until main passes that to Run.
 		env = append(env, fromMainEnv+"=1")
 	}
 	start := s.Start
@@ -216,15 +218,17 @@ func watch(back guard.RestoreFunc, spec string) int {
 		signals:  signals,
 		noteExit: func(crashlog.Exit) {},
 	}
+
+	// The watchdog may exec w.binary later, so it refuses a setup that names a foreign binary.
 	if !runsFrom(w.binary) {
-		return 2 // the caller is not the server; never exec a foreign binary
+		return 2
 	}
 
 	w.server = watchParent(pid)
-	if w.server == nil { // it has already exited
+	if w.server == nil { // the server has already exited
 		return 0
 	}
-	if w.Bake {
+	if w.Bake { // in the observation, the next start must wait to learn from the watchdog how the server has exited
 		w.noteExit = crashlog.AwaitExit(binfile.Program{Path: w.binary})
 	}
 

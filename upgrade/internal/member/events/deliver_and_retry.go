@@ -99,26 +99,27 @@ func (n *Notifier) scheduleRound(ctx context.Context, retry *deliveryRetry, poll
 
 // deliverAll tries once to deliver each pending message, and removes it from the outbox on success. A failure does not
 // block later messages, unless the receiver requests a delay.
-func (n *Notifier) deliverAll(ctx context.Context, pending []message) (err error) {
+func (n *Notifier) deliverAll(ctx context.Context, pending []message) (failures error) {
 	for _, m := range pending {
+		// Only the coordinator delivers, and this member may lose that role between two messages.
 		if !n.seen.Load().leads || ctx.Err() != nil {
 			break
 		}
 
-		deliverErr := n.deliver(ctx, m)
-		if retryAfter(deliverErr) > 0 {
-			return deliverErr
+		err := n.deliver(ctx, m)
+		if retryAfter(err) > 0 { // the receiver requests a delay, so the later messages wait too
+			return err
 		}
-		if deliverErr != nil {
-			err = errors.Join(err, deliverErr)
+		if err != nil { // m stays in the outbox for the next attempt
+			failures = errors.Join(failures, err)
 			continue
 		}
 
 		n.outbox.remove(m.ID)
 		_, syncErr := n.sync(ctx)
-		err = errors.Join(err, syncErr)
+		failures = errors.Join(failures, syncErr)
 	}
-	return err
+	return failures
 }
 
 // deliver passes m to its hook: Notify for a notice, or Ended for the result of a run. It returns nil if m needs no

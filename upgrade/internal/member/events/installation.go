@@ -90,24 +90,24 @@ func (i *Installation) name(ctx context.Context) string {
 // loadSharedName reads the name of the cluster or fleet from the record into i.shared. If the record has none, it
 // stores a new one where that is safe. It does nothing for a standalone server.
 func (i *Installation) loadSharedName(ctx context.Context) {
-	if i.Fleet != "" {
+	if i.Fleet != "" { // a fleet is named after itself, with a random suffix
 		i.loadOrStoreName(ctx, deriveName(i.Fleet, rand.Text()))
 		return
 	}
 
 	members, err := i.Cluster.Members(ctx)
-	if err != nil || len(members) < 2 {
+	if err != nil || len(members) < 2 { // a single member has nobody to share a name with
 		return
 	}
 	i.last = clusterName(members) // the fallback until a name is stored
 
-	// Store the name if the cluster has had a run.
+	// A write is safe only if all members have this library. That is known once the cluster has had a run.
 	if run, _, _ := i.Store.Load(ctx, tracking.KeyRun); len(run) > 0 {
 		i.loadOrStoreName(ctx, i.last)
 		return
 	}
 
-	// Before its first run, a cluster may have members without this library, which could not read a write. Only read.
+	// Before the first run, some member might be unable to read a write. So the name is only read.
 	stored, _, _ := i.Store.Load(ctx, installationKey)
 	_ = json.Unmarshal(stored, &i.shared)
 }

@@ -53,7 +53,7 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	if !triedBefore {
 		retry.first = time.Now().UTC()
 		log := s.Log.Warn
-		if n.Reason == "" {
+		if n.Reason == "" { // a notice without a reason is plain news, such as an available release
 			log = s.Log.Info
 		}
 		log(n.Type, "version", n.Version, "reason", n.Reason, "text", n.Text)

@@ -72,6 +72,7 @@ func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Durati
 	previous := n.seen.Swap(&current)
 	changed := previous == nil || *previous != current
 
+	// The outbox may need attention after any change. A refused start adds a message even without a change.
 	if changed || current.mustLookForRefusals() {
 		n.wake()
 	}
@@ -81,7 +82,7 @@ func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Durati
 		n.enqueue(ctx, messages...)
 	}
 	if n.c.Notify == nil {
-		due = 0 // only notices become due later, and no hook receives them
+		due = 0 // due is the wait for the next notice, which only a Notify hook would receive
 	}
 
 	// While a message is undelivered, poll whether this member has become the coordinator.

@@ -60,7 +60,7 @@ func (m *Monitor) Ready(ctx context.Context) error { return m.ReadyWithin(ctx, l
 // that is older than limits.ReadyTimeout.
 func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	if err := m.c.Life.Running(); err != nil || m.c.Ready == nil {
-		return err
+		return err // nil if the engine is running: without a Ready hook, that is enough to be ready
 	}
 
 	call := m.sharedCall(ctx)
@@ -68,6 +68,7 @@ func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	case <-call.done:
 		return call.err
 	case <-time.After(limit):
+		// The hook is slow, so its last result has to do.
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

@@ -32,10 +32,12 @@ func (s *State) Overdue() time.Duration {
 	return 0
 }
 
-// Stalled returns a refusal if the control loop is long overdue, because it hangs, has returned or has never started.
-// No run can then roll this member back. since is the missed deadline. If the loop is overdue, Stalled takes a second.
-func (s *State) Stalled() (no *api.Refusal, since time.Time) {
-	due := s.due.Load()
+// Stalled returns a refusal if the control loop is long overdue, because no run can then roll this member back. The
+// loop may hang, have returned, or never have started. since is the deadline that it has missed.
+//
+// Stalled blocks for a second if the loop is long overdue.
+func (s *State) Stalled() (refusal *api.Refusal, since time.Time) {
+	due := s.due.Load() // nil while the loop is idle, which has no deadline
 	limit := stallLimit
 	select {
 	case <-s.ended: // the loop has returned

@@ -15,41 +15,43 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// CheckRollback asks the other healthy members whether they can roll back to the version to, before that rollback is
-// written to the record. cannot holds a refusal for each member that cannot. stuck is a refusal if the rollback would
-// be left without a leader to finish it.
-func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
-	l decide.Launch) (cannot []*api.Refusal, stuck error) {
+// CheckRollback asks the other healthy members whether they can roll back to the version target. It is called before
+// that rollback is written to the record.
+//
+// refusals has an entry for each member that cannot roll back. stuck is set if the rollback would be left without a
+// leader to finish it.
+func (o *Others) CheckRollback(ctx context.Context, v decide.View, target string,
+	l decide.Launch) (refusals []*api.Refusal, stuck error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
-	opt := api.CheckOptions{Here: true, Skip: l.Skip, Rollback: to, RestoreData: l.RestoreData}
+	opt := api.CheckOptions{Here: true, Skip: l.Skip, Rollback: target, RestoreData: l.RestoreData}
 	onlyVoter := v.OnlyVoter(l.Forget) // "" unless the exclusions leave exactly one of several voters
 	check := o.checker(ctx, v.Members, opt)
-	cannot = make([]*api.Refusal, len(v.Members))
+	refusals = make([]*api.Refusal, len(v.Members))
 	o.each(v.Members, func(i int, m cluster.Member) {
 		if !m.Healthy {
 			return
 		}
 		id := string(m.ID)
 		report, err := check(m)
-		if err == nil && report.Rollback != nil {
-			cannot[i] = refusalIn(report, id)
+		if err == nil && report.Rollback != nil { // the member has given its own verdict
+			refusals[i] = refusalIn(report, id)
 			return
 		}
 
-		// The member has given no verdict, and will run its checks only once the run has begun.
-		cannot[i] = rollbackObstacleInRecord(&v, id, to, l)
+		// The member has given no verdict, and will run its checks only once the run has begun. So the record decides.
+		refusals[i] = rollbackObstacleInRecord(&v, id, target, l)
 
-		// If this member is the only voter that rolls back, it must transfer leadership to an excluded member. A
-		// library version that lacks the rollback check cannot do that either.
-		changesVersion := v.Reports[id].Version != to
+		// The only voter that rolls back must transfer leadership to an excluded member.
+		// A library that is too old for the rollback check is also too old for that transfer.
+		changesVersion := v.Reports[id].Version != target
 		if id == onlyVoter && changesVersion && lacksRollbackCheck(report, err) {
-			stuck = cannotTransferLeadership(id, to) // at most one member gets here, so there is no race
+			stuck = cannotTransferLeadership(id, target) // at most one member gets here, so there is no race
 		}
 	})
 
-	return slices.DeleteFunc(cannot, func(refusal *api.Refusal) bool { return refusal == nil }), stuck
+	return slices.DeleteFunc(refusals, func(r *api.Refusal) bool { return r == nil }), stuck
 }
 
 // rollbackObstacleInRecord returns a refusal if the record shows that the member id, which has not checked itself,
