@@ -15,19 +15,20 @@ import (
 )
 
 // ProbeUnhealthy directly queries the members that the cluster considers unhealthy, because it may not have noticed
-// their recovery yet. own returns this member's report.
+// their recovery yet. It marks a member as healthy in v if countsAsHealthy accepts its answer. It returns the IDs of
+// the members whose answers were not accepted. ownReport returns this member's report.
 //
-// If counts returns true for a member's answer, that member is marked healthy in v. unseen lists the members that
-// answer, but do not count. The result is for status messages, and for deciding whether a run may start. The gates of a
-// run use only the cluster's view.
-func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(context.Context) (api.PeerReport, error),
-	counts func(api.PeerReport) bool) (unseen []string) {
+// The result is for status messages, and for deciding whether a run may start. The gates of a run use only the
+// cluster's view.
+func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View,
+	ownReport func(context.Context) (api.PeerReport, error),
+	countsAsHealthy func(api.PeerReport) bool) (notAccepted []string) {
 	if !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return !m.Healthy }) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	answers := o.askUnhealthy(ctx, v, own) // in the order of v.Members
+	answers := o.askUnhealthy(ctx, v, ownReport) // in the order of v.Members
 
 	// Copy the members and reports before changing them, because other views may share them.
 	v.Members = slices.Clone(v.Members)
@@ -41,15 +42,15 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 		if answer.OnTrial {
 			noteTrialInView(v, answer)
 		}
-		if !counts(answer) {
-			unseen = append(unseen, answer.Member)
+		if !countsAsHealthy(answer) {
+			notAccepted = append(notAccepted, answer.Member)
 			continue
 		}
 
 		v.Members[i].Healthy = true
 		noteBinariesInView(v, answer)
 	}
-	return unseen
+	return notAccepted
 }
 
 // noteTrialInView marks the member that gave answer as on trial in v. A member that is cut off from the cluster cannot

@@ -13,10 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Versions asks the healthy members which binaries they run, updates v.Reports, and returns their answers by ID. It
-// returns nil if members cannot be queried. During a run it asks only members without a report in the record. Between
-// runs it asks all, because no reports are written then, and a binary may have been replaced manually. A member that
-// does not respond within a second keeps its old report. One that is shutting down is marked as down in v.
+// Versions asks the healthy members which binaries they run, updates v, and returns their answers by ID. It returns nil
+// if members cannot be queried.
 func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.PeerReport {
 	if !o.HasClient() && !o.Relayed() {
 		return nil
@@ -24,6 +22,8 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 
+	// During a run, only the members without a report in the record are asked. Between runs all are asked: nobody
+	// writes reports then, and a binary may have been replaced manually.
 	ask := membersWithUnknownVersion(v)
 
 	answers := map[string]api.PeerReport{}
@@ -32,11 +32,11 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 			o.log.Debug("cannot query the version of a member", "member", got.member.ID, "error", got.err)
 		}
 		id := got.report.Member
-		if id == "" {
+		if id == "" { // no answer has come in time, so the member keeps its old report
 			continue
 		}
 
-		if got.report.Stopping {
+		if got.report.Stopping { // the member still answers, but is about to go down
 			*v = v.WithDown(id)
 		}
 		v.Reports[id] = updatedReport(v.Reports[id], &got.report)

@@ -104,8 +104,8 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 	return fresh.Certificate, fresh.err
 }
 
-// inspectBothPorts returns the more urgent of two certificates of m, which it inspects at the same time: the one that
-// p.HTTP gets and, if https is set, the one that a direct handshake with addr shows.
+// inspectBothPorts returns the more urgent of two certificates of m. One is from the port to which p.HTTP connects. The
+// other is from a direct handshake with addr, which is made only if https is set.
 func (p Client) inspectBothPorts(ctx context.Context, m cluster.Member, addr *url.URL, https bool) cachedCertificate {
 	direct := cachedCertificate{at: time.Now()}
 	var handshake sync.WaitGroup
@@ -123,6 +123,7 @@ func (p Client) inspectBothPorts(ctx context.Context, m cluster.Member, addr *ur
 		return direct
 	}
 
+	// A direct handshake that was skipped or has failed leaves a zero certificate, which byUrgency puts last.
 	urgent := slices.MinFunc([]Certificate{inUse, direct.Certificate}, byUrgency)
 	urgent.rejected = inUse.rejected // the direct handshake verifies nothing
 	return cachedCertificate{Certificate: urgent, at: direct.at}
@@ -139,13 +140,16 @@ func (p Client) certificateInUse(ctx context.Context, m cluster.Member) (c Certi
 	var state tls.ConnectionState
 	for range maxPooled {
 		conn, err := p.useUpConnection(ctx, m)
+
+		// If p.HTTP rejects the chain, the error contains the certificates.
 		var invalid *tls.CertificateVerificationError
 		if errors.As(err, &invalid) {
 			c = mostUrgent(Certificate{}, invalid.UnverifiedCertificates...)
 			c.rejected = invalid.Err
 			return c, false
 		}
-		if conn == nil {
+		// Other errors do not matter, because only the connection is needed.
+		if conn == nil { // p.HTTP has not connected to m
 			return Certificate{}, false
 		}
 

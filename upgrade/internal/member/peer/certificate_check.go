@@ -82,12 +82,14 @@ func (o *Others) certificateCheck(member string, c Certificate, runTime time.Dur
 
 	left := c.Until.Sub(now)
 	overdue := left < renewBefore(c)
+
+	// The check reports only the worst problem, so the cases are in order of severity.
 	switch {
-	case overdue && left < runTime: // the expiry blocks the run, whether or not the certificate is trusted
+	case overdue && left < runTime: // c may expire before the run is over
 		failOverdue(&check, c, left, runTime)
-	case c.rejected != nil:
+	case c.rejected != nil: // this member does not trust c
 		o.failUntrusted(&check, c)
-	case overdue:
+	case overdue: // c outlasts the run, so this is only a warning
 		failOverdue(&check, c, left, runTime)
 	}
 	return check
@@ -111,8 +113,8 @@ func (o *Others) failUntrusted(check *api.Check, c Certificate) {
 	}
 }
 
-// failOverdue makes check report that the certificate c, which expires after the time left, is overdue for renewal.
-// That blocks a run that may take as long as runTime, unless c outlasts it.
+// failOverdue makes check report that the certificate c is overdue for renewal. left is the time until c expires, and
+// runTime is the longest that the run may take.
 func failOverdue(check *api.Check, c Certificate, left, runTime time.Duration) {
 	member := check.Member
 	check.Result = api.Fail
@@ -131,7 +133,7 @@ func failOverdue(check *api.Check, c Certificate, left, runTime time.Duration) {
 		check.Severity = api.Blocker
 		check.Title = "The certificate of " + member + " may expire before the upgrade is over."
 		check.Seen += "; the upgrade may take up to " + formatDuration(runTime)
-	default:
+	default: // c outlasts the run, so it need not block the run
 		check.Title = "The certificate of " + member + " expires soon."
 	}
 }

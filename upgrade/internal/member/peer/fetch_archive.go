@@ -130,8 +130,9 @@ func (p *archiveReader) rewind() {
 // open tries the members that hold the archive, with backoff, until one starts sending it from the current offset. It
 // fails only when the context is done.
 func (p *archiveReader) open() error {
-	var lastErr error
+	var lastErr error // explains a long delay to the operator
 	for {
+		// If the listing fails, holders is empty, and this round only waits.
 		holders, recordPosition, err := p.holdersAndPosition()
 		if err != nil {
 			lastErr = err
@@ -216,6 +217,7 @@ func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason,
 
 	timesDiskFull := 0
 	for {
+		// An attempt has two steps, the space check and the download. err is from the step that fails.
 		err := f.CheckSpace(run.Archive.Size)
 		seemedToFit := err == nil
 		if seemedToFit {
@@ -229,11 +231,12 @@ func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason,
 		}
 
 		if errors.Is(err, archive.ErrDigest) {
+			// A member has sent wrong bytes. Another one may have a good copy, so start over at once.
 			reader.discardCorrupt()
 			continue
 		}
 
-		// The reader itself never gives up, so the local store has failed.
+		// Any other error is from the local store, because the reader retries network errors itself.
 		refusal := f.storeRefusal(err)
 		note(refusal.Reason, "cannot store the archive: "+err.Error())
 

@@ -51,7 +51,7 @@ func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause e
 // diagnose concludes from the other members' answers why self has failed to read the record with the error cause.
 // admittedBefore reports whether this process has read the record before.
 func (found tally) diagnose(self cluster.Member, cause error, admittedBefore func() bool) Isolation {
-	if found.unlisted {
+	if found.unlisted { // another member no longer lists self
 		return Isolation{Removed: true}
 	}
 
@@ -61,13 +61,14 @@ func (found tally) diagnose(self cluster.Member, cause error, admittedBefore fun
 		ownVote = 1
 	}
 
-	// If enough voters for a quorum are running and reject a process that they admitted before, its member was removed.
-	// If they reject a new process, its credentials may be wrong instead.
+	// Rejections show that the cluster is up, provided that the rejecting voters and self make a quorum.
 	onlyRejections := len(found.answering) == 0 && len(found.rejecting) > 0
 	if onlyRejections && ownVote+len(found.rejecting) >= quorum {
 		if admittedBefore() {
+			// The credentials of this process have worked before, so its member must have been removed.
 			return Isolation{Removed: true}
 		}
+		// This process has never been admitted, so its credentials may simply be wrong.
 		return Isolation{ShutOut: fmt.Sprintf("is rejected by %s: %v", strings.Join(found.rejecting, " "), cause)}
 	}
 
@@ -75,6 +76,8 @@ func (found tally) diagnose(self cluster.Member, cause error, admittedBefore fun
 	if found.leader == "" || ownVote+found.answeringVoters < quorum {
 		return Isolation{}
 	}
+
+	// The cluster works, and only this member cannot use it.
 	return Isolation{ShutOut: fmt.Sprintf("cannot rejoin the cluster, although %s answer and %s is the leader: %v",
 		strings.Join(found.answering, " "), found.leader, cause)}
 }

@@ -80,12 +80,14 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 }
 
 // RequireReports returns the reports of the other members, for a rolling restart. It returns a refusal if a member does
-// not answer. In a fleet, a member without a report is merely omitted.
+// not answer.
 func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []api.PeerReport, err error) {
+	// Only a cluster of several members needs a client. A fleet uses its shared database instead.
 	if !v.Standalone() && !v.Fleet && !o.HasClient() {
 		return nil, noClient()
 	}
 
+	// In a fleet, o.reports omits a member that has no report, so that member causes no refusal.
 	for _, a := range o.reports(ctx, v.Members) {
 		id := string(a.member.ID)
 		var invalid x509.CertificateInvalidError

@@ -39,15 +39,15 @@ func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
 	c.debounce = debounce
 }
 
-// Await waits for a change of the record that concerns this member, for Wake, or for timeout, where 0 means no timeout.
-// A negative timeout is for use after a step: Await then returns at once, and marks the run and this member's report as
-// stale.
+// Await waits until a change of the record concerns this member, Wake is called, or timeout has passed. A timeout of 0
+// means none. With a negative timeout, Await returns at once.
 func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 	// The control loop does not count as stalled while it waits here.
 	c.record.c.Life.Idle()
-	defer c.record.c.Life.Expect(0)
+	defer c.record.c.Life.Expect(0) // afterwards, the loop has a deadline again
 
 	if timeout < 0 {
+		// The caller has just taken a step, which may have written the run or this member's report.
 		c.InvalidateOwn()
 		return
 	}
@@ -83,8 +83,10 @@ func (c *Reader) awaitRelevantChange(ctx context.Context, timeout time.Duration)
 		if c.hasRelevantChange() {
 			return
 		}
+
+		// Only the reports of other members have changed. Pause, so that the next wait collects many such changes.
 		if completed := c.awaitDebounce(waiting); !completed {
-			return
+			return // Wake was called, or the time is up
 		}
 	}
 }

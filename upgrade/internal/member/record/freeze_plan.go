@@ -27,8 +27,8 @@ func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 		return fmt.Errorf("upgrade: read the plan: %w", err)
 	}
 
-	// Another leader may have begun another run since v was read, so read the run again, after the plan. If it is still
-	// ours, the plan at rev is not that of a later run, and the swap below cannot overwrite one.
+	// Another leader may have begun a later run since v was read, and the swap below must not overwrite its plan.
+	// So read the run after the plan: if the run is still ours, the loaded plan cannot be that of a later run.
 	currentRun, err := r.Run(ctx)
 	if err != nil {
 		return err

@@ -94,8 +94,7 @@ func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed b
 func cutLines(e tracking.Ending) int { return cmp.Or(e.Cut, &tracking.CutWork{}).Total }
 
 // EditRun applies edit to the run with that ID and writes the result, unless edit returns false. It retries on
-// conflicts. If another run has replaced that run, only the aborted work (Run.Cut) that edit adds is kept, in the
-// history. found is false if the run is neither current nor in the history, or if the record is damaged.
+// conflicts. found is false if the run is neither current nor in the history, or if the record is damaged.
 func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run) bool) (found bool, err error) {
 	err = r.Update(ctx, r.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		if v.Rewound {
@@ -110,7 +109,8 @@ func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run
 		return &run, nil
 	})
 
-	if err == nil && !found { // the current run has another ID, so look in the history
+	if err == nil && !found {
+		// Another run has replaced this one, so edit its history entry. That keeps only changes to Run.Cut.
 		found, err = r.editPastRun(ctx, id, edit)
 	}
 

@@ -21,10 +21,11 @@ func (r *Record) Members(ctx context.Context, run *tracking.Run) ([]cluster.Memb
 	if !hasExcluded {
 		return r.listMembers(ctx)
 	}
-	if !r.excludedDue() {
+	if !r.excludedDue() { // the excluded members were checked recently
 		return r.listMembers(r.ignoringExcluded(ctx, run))
 	}
 
+	// A check of the excluded members is due, so let the cluster check all members.
 	members, err := r.listMembers(ctx)
 	if err != nil {
 		return members, err

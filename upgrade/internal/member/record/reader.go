@@ -160,6 +160,7 @@ func (c *Reader) reloadRun(ctx context.Context) error {
 		return fmt.Errorf("upgrade: read the run: %w", err)
 	}
 
+	// Decode the run only if this process does not have that revision yet. An empty revision identifies no run.
 	written, writtenRev := c.record.Written()
 	switch {
 	case rev != "" && rev == c.runRev:
@@ -170,7 +171,7 @@ func (c *Reader) reloadRun(ctx context.Context) error {
 	default:
 		c.run, err = c.codec.Decode(data)
 		if err != nil {
-			c.runRev = ""
+			c.runRev = "" // the failed Decode has overwritten the cached run
 			return err
 		}
 	}
@@ -191,7 +192,7 @@ func (c *Reader) reloadRun(ctx context.Context) error {
 // only its own report.
 func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allReports bool) error {
 	c.leads = v.Leads()
-	changed := c.evictStaleReports()
+	evictedIDs := c.evictStaleReports()
 	v.Reports = c.reports // v shares the cache, which the calls below fill
 
 	if !c.leads && !allReports {
@@ -203,8 +204,8 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		return err
 	}
 
-	slices.Sort(changed) // so that a simulation can be repeated
-	for _, id := range changed {
+	slices.Sort(evictedIDs) // so that a simulation can be repeated
+	for _, id := range evictedIDs {
 		if err := c.readReport(ctx, id); err != nil {
 			return err
 		}
@@ -216,6 +217,7 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		return c.adoptMembers(ctx, v)
 	}
 
+	// The members are unchanged, so an earlier comparison with the plan still holds. AsPlanned saves repeating it.
 	v.AsPlanned = c.planListsMembers(v)
 	return nil
 }

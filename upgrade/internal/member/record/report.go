@@ -28,10 +28,12 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		r.reportRev = "" // the write may have succeeded anyway
+		r.reportRev = "" // the write may have succeeded anyway, so the next edit must reload the report
 		return fmt.Errorf("upgrade: write our report: %w", err)
 	}
-	report.Format = tracking.Format
+
+	// Remember the report as it was written, so that the next edit need not load it.
+	report.Format = tracking.Format // Encode has set this only in its own copy
 	r.report = report
 	r.reportRev = rev
 	return nil

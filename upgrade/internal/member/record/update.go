@@ -112,7 +112,8 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 		return fmt.Errorf("upgrade: write the run: %w", err)
 	}
 
-	next.Format = tracking.Format
+	// Remember the run as it was written, so that a Reader need not decode it.
+	next.Format = tracking.Format // Encode has set this only in its own copy
 	r.mu.Lock()
 	r.run = next
 	r.runRev = rev

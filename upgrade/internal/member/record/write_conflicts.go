@@ -70,9 +70,11 @@ func (r *Record) Reread(ctx context.Context, v decide.View) (decide.View, error)
 // maxEditRetries is how often an Update tries with the same reports.
 const maxEditRetries = 10
 
-// retryEdit retries an Update after a conflict during a wave, rereading only the run. Reading all reports can take
-// longer than the interval between a wave's writes, so a request such as pause would never succeed. retryEdit returns
-// tracking.ErrConflict if the Update has to start over with a full view.
+// retryEdit retries an Update after a conflict during a wave. It returns tracking.ErrConflict if the Update has to
+// start over with a full view.
+//
+// It rereads only the run. Reading all reports can take longer than the interval between a wave's writes, so every
+// retry would conflict again.
 func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.View) (*tracking.Run, error)) error {
 	for range maxEditRetries {
 		fresh, err := r.ReadRun(ctx)
@@ -80,7 +82,7 @@ func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.
 			return err
 		}
 		if fresh.Rewound || fresh.Run.ID != v.Run.ID || fresh.Run.Status != tracking.Working {
-			break // more than the wave's progress has changed, so start over
+			break // more than the wave's progress has changed, so Update needs a full view
 		}
 
 		v.Run = fresh.Run
@@ -88,7 +90,7 @@ func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.
 		v.Codec = fresh.Codec
 		next, err := edit(v)
 		if err != nil || next == nil {
-			// The edit may have refused or ignored the request only because the reports in v are stale, so start over.
+			// The edit may have declined only because the reports in v are stale, so Update needs a full view.
 			break
 		}
 
@@ -97,5 +99,5 @@ func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.
 			return err
 		}
 	}
-	return tracking.ErrConflict
+	return tracking.ErrConflict // makes Update start over
 }

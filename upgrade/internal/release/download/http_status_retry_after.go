@@ -76,8 +76,8 @@ func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*respon
 	return nil, w.statusError(resp)
 }
 
-// statusError returns the error for a response without content. That is a *sourceError, unless an immediate retry may
-// succeed. If the response asks for a delay, statusError remembers that for its origin.
+// statusError returns the error for a response without content. If the response asks for a delay, statusError remembers
+// that for its origin.
 func (w *webClient) statusError(resp *http.Response) error {
 	code := resp.StatusCode
 	err := fmt.Errorf("the response is %d %s", code, http.StatusText(code))
@@ -92,9 +92,10 @@ func (w *webClient) statusError(resp *http.Response) error {
 
 	temporary := code >= 500 || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout
 	if temporary {
-		return err
+		return err // a plain error lets the caller retry
 	}
 
+	// A retry would not fix any other status. A sourceError tells the caller so.
 	failure := &sourceError{err: err}
 	switch code {
 	case http.StatusUnauthorized, http.StatusForbidden:

@@ -131,21 +131,22 @@ func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) 
 			return refusal
 		}
 
+		// An attempt may have emptied f and started over, so only a size that f has never reached counts as progress.
 		if have > furthest {
 			furthest = have
 			stalls = 0
 		} else {
 			stalls++
 		}
-		if final := t.awaitRetry(ctx, err, stalls); final != nil {
-			return final
+		if giveUpErr := t.awaitRetry(ctx, err, stalls); giveUpErr != nil {
+			return giveUpErr
 		}
 	}
 	return nil
 }
 
-// awaitRetry waits before the next attempt after err, and returns nil. If there is to be none, it returns the error of
-// the download. stalls is the number of consecutive attempts without progress.
+// awaitRetry waits until it is time to retry a download that has failed with err. It returns an error if the download
+// should be given up. stalls is the number of consecutive attempts without progress.
 func (t transfer) awaitRetry(ctx context.Context, err error, stalls int) error {
 	failed := func() *api.Refusal { return fetchRefusal(reasons.DownloadFailed, "the archive", t.from, err) }
 	pause := backoff.Delay(stalls, firstPause, maxPause)
@@ -162,10 +163,10 @@ func (t transfer) awaitRetry(ctx context.Context, err error, stalls int) error {
 		pause = max(pause, time.Until(atSource.retryAt))
 	}
 
-	if stalls >= maxStalls || pause > maxPause {
+	if stalls >= maxStalls || pause > maxPause { // the attempts get nowhere, or the source demands too long a pause
 		return failed()
 	}
-	if wait.For(ctx, pause) != nil {
+	if wait.For(ctx, pause) != nil { // ctx is done
 		return failed()
 	}
 	return nil
@@ -181,6 +182,7 @@ func (m missingError) Unwrap() []error { return []error{m.Refusal, os.ErrNotExis
 func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64, error) {
 	resp, err := t.open(ctx, have)
 	if errors.Is(err, errRange) {
+		// The source cannot resume, so the next attempt must start at 0. If emptying f fails, that error comes first.
 		return 0, cmp.Or(startOver(f), err)
 	}
 	if err != nil {
@@ -202,7 +204,8 @@ func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64,
 		return have, err
 	}
 
-	if resp.offset != have { // the source sends the whole file, so discard the part that f has
+	if resp.offset != have {
+		// The offset is 0 here: the source sends the whole file instead of resuming. So discard the part that f has.
 		if err := startOver(f); err != nil {
 			return 0, err
 		}
@@ -211,13 +214,14 @@ func (t transfer) fetchOnce(ctx context.Context, f *os.File, have int64) (int64,
 }
 
 // appendBody appends body to f, whose current size is have, and returns the new size of f. announced is the size of the
-// whole file according to the source, or -1. If the file turns out to be too large, appendBody empties f.
+// whole file according to the source, or -1.
 func (t transfer) appendBody(ctx context.Context, f *os.File, body io.Reader, have, announced int64) (int64, error) {
-	maxBytes := cmp.Or(t.size, t.limit)
+	maxBytes := cmp.Or(t.size, t.limit) // the limit applies only if the exact size is unknown
 	buf := make([]byte, bufferSize)
 	for {
 		n, readErr := body.Read(buf)
 		if total := have + int64(n); total > maxBytes {
+			// The file is too large, so discard it. checkSize supplies the error for that size.
 			return 0, cmp.Or(startOver(f), t.checkSize(total))
 		}
 
