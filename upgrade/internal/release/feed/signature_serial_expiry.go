@@ -87,10 +87,12 @@ func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error
 		return nil, WebPage("the feed")
 	}
 
-	// An editor or an upload may have changed the encoding and the line ends. Undo that before checking signatures.
-	if len(file) > MaxSize+MaxSize/8 { // allow for conversion to CRLF
+	// The first size check leaves room for CRLF line ends. The exact limit applies to the restored text.
+	if len(file) > MaxSize+MaxSize/8 {
 		return nil, tooLarge()
 	}
+
+	// An editor or an upload may have changed the encoding and the line ends. Undo that before checking signatures.
 	text := bytes.TrimRight(bytes.Clone(plaintext.Unix(file)), " \t\n")
 	signed := &Signed{File: append(text, '\n')}
 	if len(signed.File) > MaxSize {
@@ -173,6 +175,7 @@ func (s *Signed) verify(keys []archive.PublicKey) error {
 
 // splitSignatures splits a feed file into its JSON payload and the texts of the signatures that follow it.
 func splitSignatures(file []byte) (payload []byte, signatures [][]byte, err error) {
+	// A feed begins with a JSON object. An empty file arrives here as one newline, and is reported below as cut off.
 	if len(file) > 1 && file[0] != '{' {
 		return nil, nil, invalid(fmt.Sprintf("is not a feed: it begins with %.20q", file))
 	}

@@ -25,8 +25,9 @@ func Of(names, servers []string) Layout {
 	var layout Layout
 	for _, name := range names {
 		parts := strings.Split(name, "/")
-		ofPlatform := parts[0] == "bin" && len(parts) >= 4 // bin/OS/ARCH/...
-		if !ofPlatform {
+		underPlatformDir := parts[0] == "bin" && len(parts) >= 4 // bin/OS/ARCH/...
+		if !underPlatformDir {
+			// Servers use no file outside the platforms' directories, except the manifest.
 			if name != archive.ManifestName {
 				layout.Unused = append(layout.Unused, name)
 			}
@@ -38,19 +39,20 @@ func Of(names, servers []string) Layout {
 		if isServer {
 			layout.Servers = append(layout.Servers, name)
 		} else if !hasNamesake(name, plainDir, names) {
-			// The file is unused, because it is neither the server nor a variant's version of a plain build's file.
+			// The file is not the server, and the plain build has no file of that name. It counts as unused for now.
 			layout.Unused = append(layout.Unused, name)
 		}
 
-		// A subdirectory is a variant only if it has the server binary.
-		inPlainBuild := len(parts) == 4
-		if inPlainBuild || isServer {
+		// Any file directly in bin/OS/ARCH makes that a platform. Only the server makes a subdirectory a variant.
+		directlyInArch := len(parts) == 4
+		if directlyInArch || isServer {
 			layout.Platforms = append(layout.Platforms, strings.TrimPrefix(path.Dir(name), "bin/"))
 		}
 	}
 	slices.Sort(layout.Platforms)
 	layout.Platforms = slices.Compact(layout.Platforms)
 
+	// All variants are known only now. A file next to a variant's server binary is installed with it, so it is used.
 	layout.Unused = slices.DeleteFunc(layout.Unused, layout.isCompanion)
 	return layout
 }

@@ -179,13 +179,13 @@ func (f *Folder) cleanNotes(text string) string {
 // build writes the signed archives of the release d into the directory work, and returns their feed entries. It copies
 // d.Archive if that is set. Otherwise it packs one archive per platform and, unless there is exactly one platform, a
 // combined one.
-func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Archive, err error) {
-	// Static hosts disagree about other characters in a path, such as the plus sign.
+func (f *Folder) build(ctx context.Context, d Draft, work string) (entries []feed.Archive, err error) {
+	// Static hosts disagree about characters such as the plus sign in a path, so the names avoid them.
 	safe := strings.NewReplacer("+", "_", "/", "_", "~", "_", ":", "_")
 	dir := safe.Replace(d.Manifest.Version)
 	prefix := safe.Replace(d.Manifest.Product) + "-" + dir + "-"
 
-	// add calls write to create the archive with the given name, and appends the archive's feed entry to all.
+	// add calls write to create the archive with the given name, and appends the archive's feed entry to entries.
 	add := func(name string, write func(path string) error) error {
 		file := filepath.Join(work, name)
 		if err := cmp.Or(context.Cause(ctx), write(file)); err != nil {
@@ -197,13 +197,13 @@ func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Ar
 		if d.ArchiveURL != "" {
 			entry.URL = strings.TrimRight(d.ArchiveURL, "/") + "/" + name
 		}
-		all = append(all, entry)
+		entries = append(entries, entry)
 		return err
 	}
 
 	if d.Archive != "" {
 		err := add(prefix+"all"+extension(d.Archive), func(to string) error { return f.copySigned(to, d.Archive) })
-		return all, err
+		return entries, err
 	}
 
 	builds := byPlatform(d.Files)
@@ -216,7 +216,7 @@ func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Ar
 			return nil, err
 		}
 	}
-	return all, nil
+	return entries, nil
 }
 
 // extension returns the extension under which the archive with that file name is published.

@@ -25,7 +25,7 @@ func (f *Folder) Counter(v string, given uint64) (uint64, error) {
 	for _, other := range f.Feed.Releases {
 		order, known := version.Compare(v, other.Version)
 		isOlder := known && order < 0
-		mayBeNewer := !known || order > 0
+		mayBeNewer := !known || order > 0 // if the order is unknown, the release that is being added counts as newer
 
 		switch {
 		case counter == other.Counter:

@@ -63,25 +63,26 @@ func predecessors(releases []feed.Release, r feed.Release) (all []feed.Release) 
 func (f *Folder) compareNewer(r feed.Release) {
 	f.warnOfUnfixedWithdrawals(r) // covers the newer releases that are withdrawn
 
-	// Among the releases after r that are not withdrawn, find the oldest, and the oldest in the channel of r.
-	var oldest, oldestInChannel *feed.Release
-	for _, newer := range f.Feed.Releases { // the highest counter first, so the last match is the oldest
+	// Find the release that follows r most closely: once in any channel, and once in the channel of r.
+	var next, nextInChannel *feed.Release
+	for _, newer := range f.Feed.Releases { // the counters descend, so the last match is the closest
 		if newer.Counter <= r.Counter || newer.Withdrawn != "" {
 			continue
 		}
-		oldest = &newer
+		next = &newer
 		if newer.In(widestChannel(r)) {
-			oldestInChannel = &newer
+			nextInChannel = &newer
 		}
 	}
 
 	const backport = "%s is a backport. Servers that have installed %s or later never install it. " +
 		"Servers that install it still accept %[2]s, which may lack its fix: " +
 		"publish the fix for the later versions too, and withdraw the affected ones"
-	if oldestInChannel != nil {
-		f.warn(backport, r.Version, oldestInChannel.Version)
-	} else if oldest != nil {
-		f.note(backport, r.Version, oldest.Version) // a newer pre-release is normal
+	if nextInChannel != nil {
+		f.warn(backport, r.Version, nextInChannel.Version)
+	} else if next != nil {
+		// Only other channels have a newer release. That is normal for pre-releases, so a note is enough.
+		f.note(backport, r.Version, next.Version)
 	}
 }
 

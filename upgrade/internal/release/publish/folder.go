@@ -84,6 +84,7 @@ func (f *Folder) load(ctx context.Context) error {
 	}
 
 	signed, err := readFeed(ctx, f.Path(), c.Product, slices.Concat(c.Trusted, f.publicKeys()))
+	// With New, this point is reached only if a feed exists. Only a repeat of the job that created it may go on.
 	if c.New && (err != nil || !f.repeatsCreationOf(signed)) {
 		return &api.Refusal{
 			Kind: api.Conflict, Reason: reasons.FeedExists,

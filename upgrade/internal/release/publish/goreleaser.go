@@ -107,6 +107,8 @@ func (d *Dist) addBinaries(dir string, binaries []artifact) error {
 				return err
 			}
 		}
+
+		// A universal binary adds no file if each of its architectures already has a build of its own.
 		if !slices.ContainsFunc(d.Files, func(f archive.PackFile) bool { return f.Path == file }) {
 			d.leaveOut(binary, "not needed for any single platform")
 		}

@@ -70,7 +70,8 @@ func (f *Folder) mirrorArchives(ctx context.Context, source *download.Source, fe
 		if release.Withdrawn != "" {
 			continue
 		}
-		mustBeComplete := i == 0 || i == newestStable // only older releases may lack archives at the source
+		// The source must have every archive of the newest release, which is first, and of the newest stable one.
+		mustBeComplete := i == 0 || i == newestStable
 
 		for _, a := range release.Archives {
 			if f.hasArchive(a) {

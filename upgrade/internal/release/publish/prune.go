@@ -68,13 +68,14 @@ func (f *Folder) pruneRelease(i int, pass prunePass) string {
 	stillNeeded := release.Withdrawn == "" && newestInChannel(*release, newer)
 	current := stillNeeded || release.Version == f.added
 
-	// Notes go first. A current release loses nothing else, and its notes only in the last pass.
+	// Notes go first. A current release keeps its notes until the last pass.
 	mayDropNotes := !current || pass == pruneCurrentNotes
 	if release.Notes != "" && mayDropNotes {
 		release.Notes = ""
 		return "the notes of " + release.Version
 	}
-	if current || pass == pruneOldNotes {
+
+	if current || pass == pruneOldNotes { // a current release can lose only notes, and the first pass takes only notes
 		return ""
 	}
 

@@ -29,7 +29,7 @@ func Normalize(text string) string {
 
 // normalizeWord rewrites one word of a window. A range of times becomes two words.
 func normalizeWord(word string) string {
-	dashed := strings.ReplaceAll(word, "..", "-")
+	dashed := strings.ReplaceAll(word, "..", "-") // a range of days or times may be written with two dots
 
 	if times, ok := normalizeTimeOrRange(dashed); ok {
 		return times
@@ -48,6 +48,8 @@ func normalizeWord(word string) string {
 		}
 		return fmt.Sprintf("Etc/GMT%+d", -hours) // these zones have the opposite sign
 	}
+
+	// Days, other lengths, zone names and invalid words get here. Parse validates them.
 	return dashed
 }
 

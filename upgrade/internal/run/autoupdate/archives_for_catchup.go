@@ -9,10 +9,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// Detours returns the feed's archives for platform that a fleet member may need to get from the version from to the
-// version to. The target's archive comes first, then those of the required releases in between, newest first. The
-// caller must still verify each archive. An error explains why the feed cannot be used.
-func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive, err error) {
+// Detours returns the feed's archives for platform that a fleet member may need to get from version old to goal. The
+// archive of goal comes first, then those of the required releases in between, newest first. The caller must still
+// verify each archive. An error explains why the feed cannot be used.
+func (f *Follower) Detours(ctx context.Context, old, goal, platform string) (archives []tracking.Archive, err error) {
 	shared, err := f.loadShared(ctx)
 	if err != nil {
 		return nil, err
@@ -29,12 +29,12 @@ func (f *Follower) Detours(ctx context.Context, from, to, platform string) (arch
 	}
 	known, _ := f.currentFeed()
 	problem := f.Report().Problem
-	target := known.Find(to)
+	target := known.Find(goal)
 	if target == nil {
 		if problem != nil {
 			return nil, errors.New(problem.Message)
 		}
-		return nil, errors.New("it does not list " + to)
+		return nil, errors.New("it does not list " + goal)
 	}
 
 	add := func(release feed.Release, version string) {
@@ -48,8 +48,10 @@ func (f *Follower) Detours(ctx context.Context, from, to, platform string) (arch
 			})
 		}
 	}
-	add(*target, to)
-	member := facts{feed: known, versions: []string{from}} // isUpgrade then compares a release with from
+	add(*target, goal)
+
+	// A required release is needed only if it is newer than the member's version.
+	member := facts{feed: known, versions: []string{old}}
 	for _, release := range known.Releases {
 		if requiredBefore(release, *target) && member.isUpgrade(release) {
 			add(release, release.Version)

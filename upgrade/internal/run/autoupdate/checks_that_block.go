@@ -17,12 +17,12 @@ func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, 
 		return report, err
 	}
 
-	// A fleet skips members that are unfit or do not answer, so their warnings do not count. Starting the run limits
-	// how many members may be skipped.
-	skipped := decide.Excused(report.Checks)
+	// A fleet's upgrade skips members that are unfit or do not answer. Their number is limited when the run starts.
+	excused := decide.Excused(report.Checks)
 	var checks []api.Check
 	for _, check := range report.Checks {
-		if skipped[check.Member] && check.Severity != api.Blocker {
+		// The upgrade skips an excused member, so that member's warnings do not count.
+		if excused[check.Member] && check.Severity != api.Blocker {
 			continue
 		}
 		// In a fleet, it is no obstacle that some members run their own checks only when the upgrade starts.

@@ -287,8 +287,8 @@ func (x *facts) whyNoStep() *tracking.Waiting {
 		}
 	}
 
-	// No step follows if the policy only notifies, nothing is newer, or the feed is unusable. whyNoLatest is then the
-	// reason; it is nil if there is a latest release.
+	// In the notify mode, a latest release has caused a return above. Without a newer release or a usable feed, there
+	// is no latest release at all. In all three cases, whyNoLatest therefore holds the reason.
 	if mode == api.AutoNotify || len(x.newer()) == 0 || x.whyFeedUnusable() != nil {
 		return whyNoLatest
 	}

@@ -57,9 +57,12 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 		return f.download(ctx, d, func(int64, int64) {})
 	}
 
+	// A run that installs an upload or a rollback did not get d from the feed's host, so its members use the database.
 	if runBypassesFeed(&run, shared.Download, d) {
 		return nil, errNotInFeed
 	}
+
+	// Both sources may have d. The host gets a short try, because the caller can fall back on the database.
 	return f.downloadQuickly(ctx, d)
 }
 

@@ -96,7 +96,7 @@ func (f *Follower) removeStaleParts(j *job) {
 func (f *Follower) runJob(ctx context.Context, j job) {
 	f.c.Log.Info("feed.download", "version", j.Version, "bytes", j.Size, "by", j.By)
 	run, err := f.downloadAndStage(ctx, j)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil { // the worker was stopped, so there is no result to record
 		return
 	}
 
@@ -112,6 +112,7 @@ func (f *Follower) runJob(ctx context.Context, j job) {
 	}
 
 	if err := f.storeJobResult(ctx, &j); err != nil {
+		// The record still shows the download as running, so a later round starts the worker again.
 		f.c.Log.Warn("cannot record the end of a download, retrying", "error", err)
 		return
 	}
@@ -289,6 +290,7 @@ func (f *Follower) stage(ctx context.Context, j job, path string) (run string, e
 		Forget:      j.Forget,
 		FetchByWave: j.FetchByWave || policyFetchesByWave,
 	}
+	// The new archive may replace one that the policy has staged, but never one that an operator has staged.
 	if s.staged() && s.run.By == autoBy {
 		options.Replace = s.run.ID
 	}

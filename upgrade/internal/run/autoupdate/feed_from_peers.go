@@ -85,8 +85,8 @@ func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, erro
 	return api.SignedFeed{File: f.local.File, Seen: f.local.Seen}, nil
 }
 
-// fetchFromPeer fetches, verifies and stores the feed of the member id, and reports whether that succeeded. With fresh,
-// that member polls the source first.
+// fetchFromPeer fetches, verifies and stores the feed of the member id. It returns false if the request fails or the
+// feed is refused. With fresh, that member polls the source first.
 func (f *Follower) fetchFromPeer(ctx context.Context, s *survey, id string, fresh bool) bool {
 	limit := 2 * time.Second
 	if fresh {
@@ -100,7 +100,7 @@ func (f *Follower) fetchFromPeer(ctx context.Context, s *survey, id string, fres
 	if err != nil {
 		return false
 	}
-	if len(got.File) == 0 { // that member has no feed yet
+	if len(got.File) == 0 { // that member has answered, but has no feed yet
 		return true
 	}
 	if err := f.accept(got.File, got.Seen); err != nil {

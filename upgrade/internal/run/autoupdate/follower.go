@@ -113,7 +113,7 @@ func New(c Config) *Follower {
 	if err != nil {
 		f.own.Problem = waiting(reasons.FeedUnreachable, "correct Feed, or "+c.Variable, "the feed cannot be read: %v", err)
 		f.own.Problem.Since = time.Now().UTC()
-		f.own.Failures = maxFailures
+		f.own.Failures = maxFailures // no poll can succeed, so the feed counts as failing at once
 	}
 	return f
 }
@@ -196,6 +196,7 @@ func (f *Follower) round(loopCtx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 
+	// Another fleet member may have reported a newer feed. This member can get that only from the source.
 	if f.takeReasonToPollEarly(s) {
 		f.pollWithin(ctx, askTimeout)
 		if s, err = f.loopSurvey(ctx); err != nil {
@@ -205,6 +206,7 @@ func (f *Follower) round(loopCtx context.Context) (time.Duration, error) {
 
 	f.reconcileWorker(loopCtx, s.shared.Download) // a download outlives the round
 
+	// The regular poll is the job of the leader, or of a follower that stands in for it.
 	isPoller := f.shouldPoll(s)
 	if isPoller && f.pollDue() {
 		f.poll(ctx)
@@ -220,7 +222,9 @@ func (f *Follower) round(loopCtx context.Context) (time.Duration, error) {
 	if s.view.Leads() {
 		err = f.lead(ctx, s)
 	}
-	standsInForLeader := isPoller && s.leaderFeed() == nil // no leader reports a feed
+
+	// The leader sends the notifications. If no leader reports a feed, a follower that polls sends them instead.
+	standsInForLeader := isPoller && s.leaderFeed() == nil
 	if s.view.Leads() || standsInForLeader {
 		f.notify(ctx, s, status)
 	}

@@ -78,6 +78,7 @@ func (s *survey) updatesStopped(status api.StatusFeed) (version, text string, st
 		return "", "", false
 	}
 	if why.Reason == reasons.TriedBefore {
+		// A release that was tried before counts only if a failure has excluded it, and not an operator.
 		excluded := s.newestAutoExcluded()
 		return excluded, withAdvice, excluded != ""
 	}
