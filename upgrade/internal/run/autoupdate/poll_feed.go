@@ -134,7 +134,7 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 		return nil, err
 	}
 
-	// Prefer a poll by the leader. A fleet cannot pass the feed between members.
+	// A follower prefers a poll by the leader. That needs direct requests, since a fleet's relay cannot carry the feed.
 	askLeader := !s.view.Leads() && s.leaderFeed() != nil && !f.c.Peers.Relayed()
 	if askLeader {
 		const pollFirst = true
@@ -147,6 +147,8 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 			return s, nil
 		}
 	}
+
+	// The leader was not asked, or has not supplied a fresh feed.
 	return f.refreshByOwnPoll(ctx)
 }
 

@@ -213,11 +213,12 @@ func (f *Follower) storeJob(ctx context.Context, s *survey, download *job) error
 			*download = *last
 			return false, nil
 		case alreadyRunning:
-			// An operator takes over the job, and its partial download.
+			// An operator takes over another requester's job. A healthy member keeps it, and so its partial download.
 			if member, ok := s.view.MemberOf(last.Member); ok && member.Healthy {
 				download.Member = last.Member
 			}
 		case last.failedFor(download.Digest):
+			// The last download of this archive has failed, so the new job counts that attempt.
 			download.Tries = last.Tries + 1
 		}
 		shared.Download = download

@@ -88,8 +88,9 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 	if err != nil {
 		return p, err
 	}
-	// Turning automatic updates off must work while a member is down. The members were checked when the first policy
-	// was stored.
+
+	// The members must answer and support the feed before the first policy, and before any that downloads. Other
+	// policies need no check, so that an operator can turn automatic updates off while a member is down.
 	firstPolicy := s.shared.rev == ""
 	if autoDownloads(p) || firstPolicy {
 		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {

@@ -111,14 +111,16 @@ func (s step) blockedOn(member *api.PeerFeed) bool {
 // rolled-back release, reassigns the download of an unreachable member, or stores which releases have been tried.
 func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err error) {
 	download := s.shared.Download
-	stagedByDownload := s.staged() && download != nil && download.Run == s.run.ID
-	if stagedByDownload && s.predatesRollback(download) {
+	lastDownloadIsStaged := s.staged() && download != nil && download.Run == s.run.ID
+	if lastDownloadIsStaged && s.predatesRollback(download) {
+		// The release was rolled back after the download was requested, so the request is obsolete.
 		return true, f.unstageRolledBack(ctx, s, download)
 	}
 
+	// A withdrawn release is unstaged only if it came from the feed, through the last download or the policy.
 	stagedByPolicy := s.staged() && s.run.By == autoBy
-	stagedFromFeed := stagedByDownload || stagedByPolicy
-	if stagedFromFeed && f.Withdrawn(s.run.Archive.Version) != "" {
+	cameFromFeed := lastDownloadIsStaged || stagedByPolicy
+	if cameFromFeed && f.Withdrawn(s.run.Archive.Version) != "" {
 		return f.unstageWithdrawn(ctx, s)
 	}
 

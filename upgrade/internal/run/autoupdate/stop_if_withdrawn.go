@@ -104,9 +104,10 @@ func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
 			}
 		}
 
+		// No run was stopped. If the mode is now install, an earlier objection to the mode is obsolete.
 		next := runWithoutModeObjection(&v, shared.policy.Mode)
 		unchanged := len(next.Objections) == len(v.Run.Objections)
-		if unchanged && !v.Fleet {
+		if unchanged && !v.Fleet { // only a fleet needs the write of an unchanged run
 			return nil, nil
 		}
 		return &next, nil

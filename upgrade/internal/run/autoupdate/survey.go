@@ -74,7 +74,9 @@ func (f *Follower) buildSurvey(ctx context.Context, v *decide.View, answers map[
 	if err != nil {
 		return nil, err
 	}
-	// The members report their local rollbacks themselves, with the facts that decide on a retry.
+
+	// Entries that name a member are local rollbacks. They are dropped, because each member reports its own, along with
+	// the facts that decide on a retry.
 	history = slices.DeleteFunc(history, func(e tracking.Ending) bool { return e.Member != "" })
 
 	// Complete the reports, which may reveal a newer feed.
@@ -88,6 +90,7 @@ func (f *Follower) buildSurvey(ctx context.Context, v *decide.View, answers map[
 	s.run = v.Run
 	s.feed, s.seen = f.currentFeed()
 	if v.Fleet {
+		// A fleet's machines are short-lived, so the record, not this machine, says when each release was first seen.
 		s.fleet, err = f.loadFleetState(ctx)
 		if err != nil {
 			return nil, err

@@ -42,6 +42,8 @@ func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
 	if delay.Reason != "" {
 		d.startBusyTimeout(id)
 	}
+
+	// busyEnd is the end of BusyTimeout, and applies only to the run or restart that busyFor names.
 	usedUp := d.busyFor == id && time.Until(d.busyEnd) <= 0
 	app.canWait = !usedUp // tells the next drain whether a long request may still delay the departure
 
@@ -49,8 +51,10 @@ func (d *Departure) Busy(ctx context.Context, id string) (Delay, error) {
 	case delay.Reason == "":
 		return Delay{}, hookErr
 	case usedUp && byHook:
+		// The hook has had its time, and is overruled.
 		return Delay{}, fmt.Errorf("%w (%v): %s", ErrStillBusy, app.BusyTimeout, delay.Reason)
-	case usedUp: // the long request is not cut off: the drain will fail unless the request ends
+	case usedUp:
+		// A long request has had its time, but is not cut off. The drain will fail unless the request ends.
 		return Delay{}, fmt.Errorf("BusyTimeout (%v) has passed, and %s", app.BusyTimeout, delay.Reason)
 	}
 	delay.Until = d.busyEnd

@@ -272,9 +272,11 @@ func (d *Departure) Stop(ctx context.Context, k Kind, announce Announce) (cut st
 		callKind = cutoff.ForcedStop
 	}
 
-	// Choose how long to wait for the hook. A rollback gives up on it while the lease still allows the installation.
+	// Choose how long to wait for the hook.
 	waitLimit := app.StopTimeout
 	if policy.leaseCoversStop && policy.abandonsStop {
+		// This is a rollback, which must install its binary before the lease ends. It gives up on the hook in time for
+		// that, but does not shorten the wait to less than a quarter of the lease.
 		leaseLeft := lease.length - lease.Age() - installMargin
 		waitLimit = min(waitLimit, max(leaseLeft, lease.length/4))
 	}

@@ -189,7 +189,9 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 	}
 
 	err := m.Record.Request(ctx, m.ObserveAll, func(v decide.View) (*tracking.Run, error) {
-		next := v.WithStored(a) // nil if the fleet has no use for the version of a
+		// A run that has begun during the upload may still be under way, or may have left the fleet with no use for
+		// this version. WithStored returns nil in the second case.
+		next := v.WithStored(a)
 		if next == nil || decide.UnderWay(&v.Run) {
 			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Remedy: "look at the status",
 				Message: "another run has begun during the upload, so the archive was not stored"}

@@ -60,8 +60,8 @@ func (m *Member) runUntilCaughtUp(ctx context.Context, run func(context.Context)
 }
 
 // mustCatchUp reads the record, and reports whether this member must try to install the fleet's target version before
-// the application starts. A binary that is too old for the shared data (outdated) always must. One that is merely
-// behind gets a single attempt, which is noted in the journal.
+// the application starts. An outdated binary, which is too old for the shared data, always must. One that is merely
+// behind makes an optional attempt, but never in two consecutive starts.
 func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	v, err := m.awaitRecord(ctx)
 	if err != nil || v.Self == "" { // a zero view means that the application starts without the record
@@ -77,15 +77,15 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 
 	switch {
 	case stored.Fleet.Waited:
-		// The last start has made the single attempt. Clear its note, so that a later start may try again.
+		// The last start has made the optional attempt, so this start skips it. A later start may try again.
 		_ = m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = false })
 	case able && !outdated:
-		// Make the single attempt only if it can be noted. Otherwise a failed attempt would repeat forever.
+		// The optional attempt is made only if the journal can note it. Otherwise a failed one would repeat forever.
 		err := m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = true })
 		return err == nil, nil
 	}
 
-	// This start gets no optional attempt, so only an outdated binary catches up.
+	// The binary is outdated, is unable to catch up, or has just had its attempt. Only an outdated one must try.
 	return outdated, nil
 }
 
@@ -153,15 +153,15 @@ func (m *Member) awaitCatchUp(ctx, engineCtx context.Context) error {
 		m.mu.Unlock()
 		trying := view.MayCatchUp() && obstacle == ""
 
-		// From here on, judge the view as if the application were about to start. Only an intermediate release would
-		// then keep the member out of service.
+		// Before the start, every member is withheld from service. The checks below ask whether the application could
+		// start, so they count the member as withheld only if it runs an intermediate release.
 		view.Local.Withheld = m.runsIntermediate()
 
 		if errors.Is(ctx.Err(), context.Canceled) { // a shutdown, as opposed to the deadline
 			m.started.AskedToEnd()
 			return ctx.Err()
 		}
-		if !stored.Idle() && !view.Local.OnTrial { // the binary is being replaced
+		if !stored.Idle() && !view.Local.OnTrial { // a turn is replacing the binary, and must not be interrupted
 			continue
 		}
 

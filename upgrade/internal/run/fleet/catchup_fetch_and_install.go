@@ -47,7 +47,7 @@ func (m *Member) observeCatchUp(v *decide.View) {
 	sameTarget := m.catchUp.target == targetKey(*v) // m.catchUp may still describe an earlier target
 	local.CanCatchUp = sameTarget && m.catchUp.ready
 
-	// stop is set once a fetch has begun.
+	// A member counts as catching up from the start of its fetch, which sets catchUp.stop, until its first failure.
 	local.CatchingUp = sameTarget && m.catchUp.stop != nil && m.catchUp.failures == 0
 	local.BelowFloor = m.belowFloor(*v)
 
@@ -146,7 +146,8 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	target := v.Run.Fleet.Target
 	kind := v.CatchUpKind() // an upgrade, a rollback, or "" if the member is not behind
 
-	// Drift is non-empty if the member runs another version than it is expected to.
+	// No member may install a target that was in fact rolled back. A member that has drifted from its expected version
+	// tells the operator what to do.
 	if v.TargetRolledBack() && v.Drift(m.id) != "" {
 		return false, "the database has lost the rollback of " + target.Version +
 			": repeat it, or install a fixed release"
@@ -163,7 +164,7 @@ func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	if v.Run.Status == tracking.Working && !v.MayCatchUp() { // during a run, a serving member gets a turn instead
 		return false, ""
 	}
-	if stored.Fleet.Pinned == v.Run.Fleet.SetBy { // the binary was pinned after the current target was set
+	if stored.Fleet.Pinned == v.Run.Fleet.SetBy { // a pin names the run whose target this member must not install
 		return false, "its binary was installed manually or by a rollback, and is left in place"
 	}
 
@@ -366,9 +367,10 @@ func (m *Member) installNextStep(ctx context.Context, v *decide.View, permit fun
 	m.mu.Unlock()
 
 	run := m.soloRun(v, next.archive)
-	if !next.release.IsZero() { // zero for a rollback to the previous binary
+	if !next.release.IsZero() {
+		// The member has fetched an archive. Only a rollback to the previous binary does without one.
 		run.Archive.Sums = string(next.release.Release().Sums)
-		run.Fleet.Target = run.Archive // a rollback looks for its archive in Fleet.Target
+		run.Fleet.Target = run.Archive // if the run is a rollback, it looks for the archive here
 	}
 
 	// The next process must know if it runs only an intermediate release.

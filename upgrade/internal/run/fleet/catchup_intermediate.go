@@ -56,8 +56,8 @@ func (m *Member) obtainFromFeed(ctx context.Context, v *decide.View, cause error
 		}
 		feedProblem = fmt.Sprintf("%s from the feed: %v", candidate.Version, err)
 		if isTarget && untrusted(err) {
-			// The feed has a build for this machine, so the keys are the problem. The new cause lets the intermediate
-			// releases, which come later in candidates, be tried.
+			// The feed has the target for this machine, but this binary lacks the keys to verify it. With that cause,
+			// the loop tries the intermediate releases, which come later and may bring newer keys.
 			cause = err
 		}
 	}

@@ -14,22 +14,24 @@ import (
 // that runs skip it, and transfers leadership. Other members cannot detect the hang, because heartbeats continue. The
 // loop's next report clears the mark.
 func (m *Member) detectHang(ctx context.Context) {
-	var lastOutage time.Time // the last database failure while the loop was overdue, which may explain the delay
+	var lastOutage time.Time // when this function last failed to read the database
 	for wait.For(ctx, time.Second) == nil {
-		if m.Life.Overdue() < time.Second {
+		if m.Life.Overdue() < time.Second { // the control loop is on time
 			m.hung.Store(false)
 			continue
 		}
 
+		// The control loop is late. An outage of the database may explain that, so only the delay since then counts.
 		members, err := m.Members(ctx)
 		if err != nil {
 			lastOutage = time.Now()
 		}
-		if m.overdueSince(lastOutage) < decide.SkipTimeout {
+		if m.overdueSince(lastOutage) < decide.SkipTimeout { // the delay is still too short for a hang
 			m.hung.Store(false)
 			continue
 		}
 
+		// The control loop hangs. One successful report of that is enough.
 		if !m.hung.Load() && m.reportHung(ctx) == nil {
 			m.hung.Store(true)
 			m.log.Error("the upgrade engine hangs, this member is skipped; restart the server", "member", m.id)

@@ -47,14 +47,16 @@ func (m *Member) nextJournalState(stored *journal.Journal, v *decide.View) journ
 
 	running := archive.Digest(v.Local.Digest)
 	if m.installedDeliberately(stored, running) {
-		next.Pinned = inRecord.SetBy // do not catch up to the current target, which the run SetBy has set
+		// Catching up would undo that installation. The pin exempts this member from the fleet's current target.
+		next.Pinned = inRecord.SetBy // the ID of the run that has set the target
 	}
 	next.Program = running
 	noteBinaryRan(&next, running)
 	noteRecordProgress(&next, v)
 	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(&v.Run))
 
-	if stored.Idle() { // during a trial, a NoWayBack may still be retracted
+	// The oldest allowed version rises for good, so it waits for the end of any trial, which may retract a NoWayBack.
+	if stored.Idle() {
 		raiseOldestAllowed(&next, v)
 	}
 	if next.Member == m.id && m.Record.Contested() {

@@ -20,20 +20,21 @@ func Identify(started *guard.Started, backend Backend, configured string) (id st
 	draft := started.Journal.Now() // a copy of the journal
 	storedFleet := draft.Fleet
 
-	// Describe this machine. The random ID is used only if the journal has none that belongs to this machine.
+	// Describe this machine.
 	here := journal.Fleet{Name: storedFleet.Name, Place: binfile.Place(started.Program, configured)}
 	if named, ok := backend.(interface{ Name() string }); ok {
 		here.Name = cmp.Or(named.Name(), here.Name)
 	}
 	here.Host, _ = os.Hostname()
 	if configured == "" {
-		here.Member = randomID(here.Host)
+		here.Member = randomID(here.Host) // used only if the journal has no ID that belongs to this machine
 	}
 
-	// Adopt assigns a journal to this machine. Try it on the draft first, so that an ordinary restart writes nothing. A
-	// server without a known path to its binary cannot take a turn, and writes nothing either.
+	// Adopt assigns a journal to this machine. Try it on the draft first, so that an ordinary restart writes nothing.
 	draft.Adopt(here)
 	changed := !reflect.DeepEqual(draft.Fleet, storedFleet)
+
+	// The change is saved only if the server knows the path of its binary, without which it cannot take a turn.
 	if changed && started.Program.Path != "" {
 		err = started.Journal.Note(func(j *journal.Journal) { j.Adopt(here) })
 	}

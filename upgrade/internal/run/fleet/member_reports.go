@@ -25,7 +25,7 @@ const maxReportAge = 10 * time.Second
 // refreshPeerReport rebuilds this member's status report, unless it is still current. If it has changed, the control
 // loop publishes it in the shared record, where other members read it.
 func (m *Member) refreshPeerReport(ctx context.Context) {
-	// Read the sources first, so that the next call notices a change during Report.
+	// The sources are read before the report is built, so that the next call notices a change in between.
 	sources := reportSources{journal: m.started.Journal.Changes(), feed: m.FeedState(), atPath: m.AtPath(ctx)}
 	if sources == m.reported && time.Now().Before(m.reportExpires) {
 		return
@@ -78,8 +78,8 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 	ids := m.healthyPeers(members)
 	found := map[string]api.PeerReport{}
 
-	// Read all reports at once only if several are needed, and otherwise one by one below. A follower that needs only
-	// the leader's report must not read them all.
+	// One read of all reports pays off only if several are needed. The loop below reads fewer one by one, so that a
+	// follower that asks only for the leader's report does not load them all.
 	var all decide.View
 	if len(ids) > 2 {
 		var err error

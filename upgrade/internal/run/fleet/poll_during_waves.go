@@ -33,12 +33,15 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 			pause = leaderInterval
 			m.finishStaging(ctx, view.Run)
 		case view.Leads() && awaitsMembers:
+			// The leader must learn quickly that the members have finished their turns or fetches.
 			pause = leaderInterval
 			_, _, _ = m.backend.Record().Wait(ctx, "") // makes the backend check for changes and wake the loop
 		case view.ComesNext():
+			// This member gets a turn soon, and a nudge announces it before the next heartbeat would.
 			pause = nextWaveInterval
 			lastNudge = m.rereadIfNudged(ctx, lastNudge)
 		default:
+			// No poll is needed. Without lastNudge, the member rereads the record as soon as it comes next again.
 			pause = nextWaveInterval
 			lastNudge = nil
 		}

@@ -44,6 +44,7 @@ func publishIrreversible(ctx context.Context, backend Backend, started *guard.St
 		v.Now = time.Now().UTC()
 		v.Local.Version = started.Identity.Version
 		if refusal := v.MayMigrate(); refusal != nil {
+			// The migration will not happen, so a ban on rollbacks that only the local journal has must be lifted.
 			return nil, liftUnsharedBan(started, &v, refusal)
 		}
 
