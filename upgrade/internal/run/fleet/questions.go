@@ -181,18 +181,20 @@ func (m *Member) answer(ctx context.Context, q question) {
 	var err error
 	switch {
 	case q.Check != nil:
-		q.Check.Here = true
+		q.Check.Here = true // check only this machine, since every member gets the same question
 		var report api.CheckReport
 		report, err = m.Parts.Check(ctx, *q.Check)
+
+		// The reply carries only the results, without the report's description of the cluster and the release.
 		reply.Report = api.CheckReport{Ready: report.Ready, Checks: report.Checks, Rollback: report.Rollback}
 	case q.EndBake != "":
-		// The request applies only to the run for which it was made.
+		// q.EndBake names a run. This member ends its bake time, and answers, only if it knows that run to be current.
 		run, readErr := m.Record.Run(ctx)
 		if readErr != nil || run.ID != q.EndBake {
 			return
 		}
 		err = m.Parts.EndBake()
-		m.refreshPeerReport(ctx)
+		m.refreshPeerReport(ctx) // the report describes the bake time
 	default:
 		err = errors.New("it does not support that request")
 	}

@@ -111,10 +111,9 @@ type handOver struct {
 }
 
 // begin is called before the successor starts. It registers this process as an old one, and stops its writes to the
-// record and the journal. holds returns the process's open work. The returned context is cancelled when this process
-// should exit.
-func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err error) {
-	running, err := h.Started.Program.Digest(h.engine)
+// record and the journal. The returned context is cancelled when this process should exit.
+func (h *handOver) begin(openWork func() linger.Work) (stopCtx context.Context, err error) {
+	ownDigest, err := h.Started.Program.Digest(h.engine)
 	if err != nil {
 		return nil, err
 	}
@@ -130,14 +129,16 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 	h.Started.PauseMarks()
 
 	// Publish the open work, and watch for a reason to exit.
-	h.standby = holds
+	h.standby = openWork
 	h.resumed = make(chan struct{})
 	h.update(func() {}) // without an edit, this only refreshes the status file
 	h.watching.Go(h.trackWork)
-	h.watching.Go(func() { h.watch(running) })
+	h.watching.Go(func() { h.watch(ownDigest) })
 	if h.Fleet != nil {
 		h.watching.Go(h.watchFleet)
 	}
+
+	// If the record is a file, only one process can open it. Close it for the successor.
 	return h.stopCtx, h.closeFile(h.engine)
 }
 
@@ -157,9 +158,10 @@ func (h *handOver) createStatusFile() (err error) {
 		h.entry.Order = older[len(older)-1].Order + 1
 	}
 
-	// The status file of a packaged server goes into the upgrade directory, but only in a rolling restart. Otherwise
-	// it stays next to the binary, because the target of a rollback may have an older library version.
+	// The status file normally goes next to the binary. The successor in a rollback may have an older library version,
+	// which looks only there.
 	if h.Packaged && h.entry.Restart != "" {
+		// This is a rolling restart of a packaged server, which must write nothing next to its binary.
 		program = oldfile.In(upgradeDir, program)
 	}
 	h.file, err = oldfile.Create(program, h.entry)
@@ -169,7 +171,7 @@ func (h *handOver) createStatusFile() (err error) {
 // resume undoes begin after the successor has failed, so that this process writes the record and the journal again.
 func (h *handOver) resume() (err error) {
 	if h.stopCtx == nil {
-		return nil
+		return nil // begin was not called, or failed before it changed anything
 	}
 
 	// Stop the goroutines that begin has started.

@@ -36,6 +36,7 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		unready[report.Member] = !report.Ready || mayKeepExiting(v, report.Member, report.Uptime)
 		upToDate[report.Member] = report.AtPath == ""
 		if v.Fleet && v.OnTrial(report.Member) {
+			// In a fleet, v knows of a trial from the record, even if the report does not mention it.
 			report.OnTrial = true
 		}
 		if err := r.checkReport(&report, includes(want, report.Member), want); err != nil {
@@ -191,7 +192,9 @@ func (r *Restarter) checkReport(report *api.PeerReport, restarts bool, want *tra
 		return refuseMember(report, api.Conflict, reasons.OnTrial,
 			"has a binary on trial, and may still roll back", "wait until the trial has ended")
 	}
-	if want.Drain { // the member checks its file in its turn, and a bake time only causes a warning
+	if want.Drain {
+		// A drain needs no further check here. The member checks its own file in its turn, and a drain during a bake
+		// time only causes a warning.
 		return nil
 	}
 

@@ -19,8 +19,10 @@ import (
 
 // This file has the parts of a drain: a turn in which someone else stops the process.
 
-// Drain handles one request to drain a member, which the caller repeats until the member may be stopped. It returns nil
-// only then, or after a withdrawal. Otherwise the error says what the drain waits for. id names a new drain.
+// Drain handles one request to drain a member. It returns nil if the member may be stopped now. Otherwise the error
+// says what the drain waits for, and the caller repeats the request. id names a new drain.
+//
+// With opt.Withdraw, Drain withdraws the drain instead, and nil means that this has succeeded.
 func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) error {
 	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), r.c.Life.AwaitRunning()); err != nil {
 		return err
@@ -44,6 +46,7 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 			return r.beginDrain(ctx, v, want, opt.Follows)
 		}
 
+		// A repeated request succeeds once the member is out of rotation, and the cluster can spare it.
 		return r.reserveDrainedAbsence(ctx, &v, member)
 	})
 	if err != nil {

@@ -70,7 +70,7 @@ func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Resta
 		r.readySince = time.Now()
 	}
 	minHealthy := current.Rules.MinHealthy
-	if current.Wish == tracking.Cancel {
+	if current.Wish == tracking.Cancel { // a cancelled restart must end soon, since a rollback may be waiting
 		minHealthy = min(minHealthy, decide.CancelGrace)
 	}
 

@@ -29,6 +29,8 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 
 	want := r.newRestart(id, opt)
 	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+		// opt.Follows, if set, names the last restart that the caller has seen, or is "none". If the record has another
+		// one, the caller may have overlooked a failure.
 		lastID := "none"
 		if v.Run.Restart != nil {
 			lastID = v.Run.Restart.ID
@@ -37,6 +39,7 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress,
 				Message: "another restart or run has begun since the status was read", Remedy: "check its result first"}
 		}
+
 		if isRepeatedRequest(v.Run.Restart, want) {
 			id = v.Run.Restart.ID
 			return nil, nil

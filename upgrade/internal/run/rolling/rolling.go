@@ -101,17 +101,19 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	local.Standby = r.c.Old.StandsBy()
 	local.BeforeStart = r.c.BeforeStart
 
+	// A process that the turn has started reports what the restart has cut off, even if the restart has ended since.
 	if startedByTurn(v, activeTurn) {
 		r.noteCut(ctx, r.c.App.TakeCut())
 	}
 
-	// If this member has the turn, this process is either the one that the turn has started, or the one to replace.
+	// While this member has the turn, this process is either the new one, or the old one that is to be replaced.
 	restartCtx := cutoff.Restart(ctx, restart.ID)
 	role := r.roleInTurn(v, restart, activeTurn)
 	switch {
 	case role == roleNewProcess:
 		r.observeNewProcess(restartCtx, v, restart)
 	case role == roleOldProcess && activeTurn.State == tracking.Granted && r.failure == nil:
+		// The old process checks itself only until it requests the permission to restart, or has failed.
 		r.observeOldProcess(restartCtx, v, restart)
 	}
 	if restart.Installed && restart.InProgress() { // members start the file at their path, which may be another binary

@@ -66,6 +66,7 @@ func (r *Restarter) announce(ctx context.Context, v *decide.View, next *tracking
 	previous := v.Run.Restart
 	switch {
 	case next.Status == tracking.Failed && next.Do != "":
+		// The operator has something to do. A plain cancellation also counts as failed, but has no remedy (Do).
 		go r.c.Notices.Deliver(ctx, api.Notice{
 			ID:      events.NoticeID(next.ID),
 			Type:    "restart.failed",
@@ -84,7 +85,8 @@ func (r *Restarter) announce(ctx context.Context, v *decide.View, next *tracking
 	case !next.InProgress():
 		r.c.Log.Info("restart.ended", "restart", next.ID, "text", next.Result)
 	case next.Turn != nil && previous.Turn == nil && !v.Fleet:
-		// A turn was granted. Nudge its member, whose replica may have stalled and would then notice no change.
+		// A turn was granted. Nudge its member, whose replica may have stalled and would then notice no change. Fleet
+		// members have no replica. Nudge needs self in the list, because it takes a list of one for a lone server.
 		self, _ := v.MemberOf(v.Self)
 		granted, _ := v.MemberOf(next.Turn.Member)
 		r.c.Peers.Nudge(ctx, []cluster.Member{self, granted})
@@ -197,7 +199,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	}
 
 	r.c.Log.Info("restart.member", "restart", current.ID, "member", v.Self, "method", r.c.App.Restart.Name)
-	r.noteCut(ctx, r.overruled)
+	r.noteCut(ctx, r.overruled) // the restart aborts any work that has outlasted BusyTimeout
 	if current.Installed {
 		// Tell the new process which binary it replaces, through the environment. Take unsets the variable again.
 		barrier.Barrier{Dir: r.c.Started.Barrier().Dir, From: archive.Digest(v.Local.Digest)}.Pass()
@@ -208,6 +210,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	standby, endStandby := r.standbyContext(ctx, current)
 	defer endStandby()
 
+	// If this member was ready until now, a failure after this restart must not count against a release that is baking.
 	undoExcuse := r.excuseNextStartIfReady()
 	err := r.c.Turn.Relaunch(ctx, standby, func() { r.stop(ctx) })
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
@@ -220,7 +223,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	r.c.Log.Error("the restart failed", "error", err)
 	r.failure = r.describeFailure(ctx, v, err, time.Since(began))
 
-	// A conflict makes the control loop reread the record.
+	// The new process may have written the record before it failed. A conflict makes the control loop reread it.
 	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)
 }
 

@@ -102,7 +102,7 @@ func (s *Stager) recheckNoSpaceReports(ctx context.Context, run string) *api.Ref
 func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run string) *api.Refusal {
 	members, err := s.c.Cluster.Members(ctx)
 	if err != nil {
-		return nil
+		return nil // without the list of members, no report can be looked up
 	}
 
 	for _, member := range members {
@@ -114,11 +114,11 @@ func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run strin
 
 		data, _, err := s.c.Tracking.Load(ctx, key)
 		if err != nil {
-			return nil
+			return nil // the record is unavailable, so the other reports cannot be read either
 		}
 		report, err := tracking.DecodeReport(data)
 		if err != nil || report.Lacks == nil || report.Lacks.Run != run {
-			continue
+			continue // this member has no readable complaint about run, but another one may
 		}
 
 		if lack := report.Lacks; lack.Reason == reasons.NoSpace || lack.Reason == reasons.StoreFull {

@@ -39,32 +39,32 @@ func (s *Stager) recordCosigners(ctx context.Context) {
 func (t Trust) recordSignatures(head archive.Head) error {
 	binary := t.listedBinary(head)
 	stored := t.Journal.Now()
-	recordedKeys := stored.SignedBy(binary) // the signers that the journal has so far
-	if len(recordedKeys) == 0 {
+	inJournal := stored.SignedBy(binary) // the signers recorded so far
+	if len(inJournal) == 0 {
 		return nil // the binary was not installed here
 	}
 
-	claimedKeys := head.Signers() // the signers that head names, whether or not this binary trusts them
-	if !containsAll(claimedKeys, recordedKeys) {
+	// Continue only if head claims all the recorded signers, and at least one more.
+	claimed := head.Signers() // includes keys that this binary does not trust
+	if !containsAll(claimed, inJournal) {
 		return nil // head lacks a recorded signer, so it is not of the release that was installed
 	}
-	if containsAll(recordedKeys, claimedKeys) {
+	if containsAll(inJournal, claimed) {
 		return nil // head names no new key
 	}
 
-	// If none of the new keys can be verified yet, there is only head to save, and one saved head is enough.
-	verifiedKeys := t.signersOf(binary, &head)
-	if containsAll(recordedKeys, verifiedKeys) && stored.SignedHead(binary) != nil {
-		return nil
+	verified := t.signersOf(binary, &head)
+	if containsAll(inJournal, verified) && stored.SignedHead(binary) != nil {
+		return nil // no new key can be verified yet, and the journal already has a head to verify later
 	}
 
-	// Add the verified keys to the recorded ones. Save head too if some of its signers remain unverified.
-	mergedKeys := slices.Compact(slices.Sorted(slices.Values(slices.Concat(recordedKeys, verifiedKeys))))
+	// Add the verified keys to the recorded ones.
+	union := slices.Compact(slices.Sorted(slices.Values(slices.Concat(inJournal, verified))))
 	var headToSave *archive.Head
-	if !containsAll(mergedKeys, claimedKeys) {
+	if !containsAll(union, claimed) { // some signers remain unverified, and a later binary may have their keys
 		headToSave = &head
 	}
-	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(binary, mergedKeys, headToSave) })
+	return t.Journal.Note(func(j *journal.Journal) { j.Cosign(binary, union, headToSave) })
 }
 
 // signersOf returns the IDs of the trusted keys that vouch for binary by signing head, an archive's metadata. It

@@ -71,6 +71,8 @@ func (s *Stager) sweep(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("upgrade: sweep the archive store: %w", err)
 		}
+
+		// The store is pinned while a fleet member catches up, since it may use a release that the run does not name.
 		mayBeNeeded := keep == nil || keep[info.Digest] || s.pinned.Load()
 		if mayBeNeeded {
 			continue

@@ -118,6 +118,7 @@ func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
 	checkSpace := func(size int64) error {
 		err := writer.ensureSpace(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
 		if refusal := asNoSpace(err); refusal != nil {
+			// This member's report calls a full disk NoSpace. ensureSpace gives the reason for an upload, StoreFull.
 			refusal.Reason = reasons.NoSpace
 		}
 		return err

@@ -55,7 +55,7 @@ func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.L
 	}
 
 	s.mu.Lock()
-	s.sweptFor = "" // sweep again: the record may have changed, and no longer reference the unpacked files
+	s.sweptFor = "" // request a sweep: a change of the record may have made the unpacked files useless
 	s.verified = release
 	state := s.progressOf(run.ID)
 	state.lacks = nil
@@ -114,12 +114,12 @@ const (
 func (s *Stager) diagnoseUnverified(ctx context.Context, v *decide.View, run *tracking.Run, cause error) archiveRemedy {
 	missing := errors.Is(cause, fs.ErrNotExist)
 	invalid := errors.As(cause, new(*archive.Error)) || errors.Is(cause, archive.ErrDigest)
-	fetchable := !v.Standalone() || v.Fleet
+	fetchable := !v.Standalone() || v.Fleet // another member or the fleet's shared storage can supply a copy
 	damagedCopy := invalid && fetchable && s.isCorrupt(ctx, archive.Digest(run.Archive.Digest))
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.sweptFor = "" // sweep again: the record may have changed, and no longer reference the unpacked files
+	s.sweptFor = "" // request a sweep: a change of the record may have made the unpacked files useless
 	state := s.progressOf(run.ID)
 	if missing {
 		state.lost = true
@@ -133,11 +133,12 @@ func (s *Stager) diagnoseUnverified(ctx context.Context, v *decide.View, run *tr
 	case asNoSpace(cause) != nil:
 		return remedyAwaitSpace
 	case damagedCopy && state.corrupt < maxCorrupt:
-		return remedyDeleteCopy
+		return remedyDeleteCopy // a fresh copy may be intact
 	case missing || invalid:
+		// Nobody can supply a copy, the archive itself is invalid, or too many copies were damaged.
 		return remedyReject
 	}
-	return remedyRetry
+	return remedyRetry // any other error may be temporary
 }
 
 // fetchOrReject starts fetching the archive of run, or returns a rejection if it is too large for this member.

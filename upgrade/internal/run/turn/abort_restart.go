@@ -46,9 +46,9 @@ func (t *Turn) abortRestart(ctx context.Context, v *decide.View, progress restar
 // error.
 func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool,
 	cause error) (func(*journal.Journal), error) {
-	// Even a failed installation may have renamed the new binary into place. If not, there is nothing to restore.
+	// Even a failed installation may have renamed the new binary into place, which installedDespite detects.
 	if !installed && !t.installedDespite(ctx, v, cause) {
-		return markAborted(cause), cause
+		return markAborted(cause), cause // the new binary is not in place, so there is nothing to restore
 	}
 
 	// Record the cause first. Otherwise a crash would make the restored binary look manually installed.
