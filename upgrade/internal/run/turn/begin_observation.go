@@ -37,16 +37,17 @@ func (t *Trial) newBake(ctx context.Context, v *decide.View) journal.Bake {
 func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	saved := t.journal()
 	if !saved.Idle() || !t.Started.IsServer() || t.Started.Ending() {
+		// A turn or trial, a duplicate of the server, and a process that is shutting down leave the observation alone.
 		return
 	}
 
 	var edit func(*journal.Journal)
 
-	// An observation is Late once its run and bake time are over. It is a watch if it has no bake time.
+	// An observation stops being part of its run (it is Late) once both that run and the bake time are over.
 	observedInRun := t.Started.Observed() && !saved.Bake.Observation().Late
 	switch {
 	case observedInRun && saved.Bake.IsWatch() && !decide.Continues(v.Run, saved.Bake.Run):
-		// The run in which the binary is observed has ended, which a negative Left records.
+		// The observation has no bake time (it is a watch), and its run has ended. A negative Left records that end.
 		edit = func(j *journal.Journal) { j.Bake.Left = -1 }
 	case !observedInRun && t.upgradedBeforeRun(&v, saved.Target()):
 		// An earlier run upgraded this member, and the present run installs the same binary on others. Observe the
@@ -78,10 +79,10 @@ func (t *Trial) upgradedBeforeRun(v *decide.View, target *journal.RollbackTarget
 func (t *Trial) resumedBake(ctx context.Context, v *decide.View, last journal.Bake) journal.Bake {
 	running := archive.Digest(v.Local.Digest)
 
-	// Continue the last entry, unless it is about another binary, has ended in an automatic rollback (Failed), or
-	// belongs to a rollback run (Restored).
 	bake := last
 	if last.Program != running || last.Failed != "" || last.Restored {
+		// Start afresh, because the last entry is about another binary, has ended in an automatic rollback (Failed),
+		// or belongs to a rollback run (Restored).
 		bake = journal.Bake{Program: running}
 	}
 
@@ -146,7 +147,8 @@ func (t *Trial) completeBake(ctx context.Context, bake journal.Bake) journal.Bak
 	bake.Running = true
 	bake.Process = t.Started.ProcessID
 
-	// Without a bake time (a watch), an unreliable answer does not replace the stored one.
+	// A reliable answer is always stored. An unreliable one is stored only if there is a bake time: a watch, which
+	// has none, keeps its earlier answer.
 	why, known := t.c.Checker.WhyNoRollback(ctx)
 	if known || !bake.IsWatch() {
 		bake.NoRollback = why

@@ -79,22 +79,22 @@ func (c *Checker) machine(skip []string) precheck.Machine {
 func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check {
 	defer c.Binaries.Reserve()()
 
-	isLegacy := m.NextIsLegacy
-	if isLegacy == nil {
+	askLegacy := m.NextIsLegacy
+	if askLegacy == nil { // no check asks whether the next binary has an older library version
 		return m.Run(ctx)
 	}
 
-	// The check of the data asks whether the next binary has an older library version. Until that binary is probed, the
-	// answer comes from a search of its file for a marker, which compression can hide. Remember the answer given.
-	var takenForLegacy atomic.Bool // atomic because a check that times out continues in the background
+	// Before the next binary is probed, askLegacy only guesses from a marker in the file. Compression can hide that
+	// marker, so remember the answer that the checks were given.
+	var lastAnswer atomic.Bool // atomic because a check that times out continues in the background
 	m.NextIsLegacy = func() bool {
-		takenForLegacy.Store(isLegacy())
-		return takenForLegacy.Load()
+		lastAnswer.Store(askLegacy())
+		return lastAnswer.Load()
 	}
 	checks := m.Run(ctx)
 
-	// The probe is one of the later checks. If it has shown that the answer was wrong, repeat the checks.
-	if takenForLegacy.Load() && !isLegacy() {
+	// The checks have now probed the binary. If they wrongly took it for a legacy one, they must run again.
+	if lastAnswer.Load() && !askLegacy() {
 		return m.Run(ctx)
 	}
 	return checks
@@ -173,10 +173,11 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 	checks := c.runChecks(ctx, m)
 
 	answer := probed.Load()
-	if answer == nil {
+	if answer == nil { // the probe did not run, or has not finished
 		return result, checks
 	}
 
+	// Members report a version as their binary spells it, which may differ from the manifest.
 	if usesBinarySpelling(rel.Release().Manifest.Version, answer.Version) {
 		result.Version = answer.Version
 	}

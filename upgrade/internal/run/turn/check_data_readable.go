@@ -92,6 +92,7 @@ func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 // "". known is false if there is no reliable answer now, for example because the hook timed out.
 func (c *Checker) AskReadable(ctx context.Context, version string) (why string, known bool) {
 	if c.journal().Escaped {
+		// The running binary was installed because the old one crashed on a log entry. That crash decides the answer.
 		return c.whyUnreadableAfterEscape(ctx, version)
 	}
 	if c.c.Readable == nil {
@@ -100,7 +101,7 @@ func (c *Checker) AskReadable(ctx context.Context, version string) (why string, 
 
 	err := c.readable(ctx, version)
 	if err == nil {
-		return "", ctx.Err() == nil
+		return "", ctx.Err() == nil // an answer is unreliable once ctx has ended
 	}
 
 	saved := c.journal()
@@ -108,6 +109,8 @@ func (c *Checker) AskReadable(ctx context.Context, version string) (why string, 
 		// The hook could not open the data, so its last answer stands.
 		return cmp.Or(saved.Unreadable, saved.Bake.NoRollback), false
 	}
+
+	// The hook's error is a real objection only if the call was neither canceled nor timed out.
 	why = fmt.Sprintf("%s cannot read the data: %v", version, err)
 	return why, ctx.Err() == nil && !hookTimedOut(err)
 }

@@ -54,6 +54,8 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	machine.Staged = release != nil && opt.Head == nil
 	machine.Ready = c.Health.Ready
 	machine.Start = c.startLimits()
+
+	// A probe starts the binary, so it needs the whole staged archive. A run that has started does its own probe.
 	if opt.Probe && machine.Staged && v.Run.Status == tracking.Staged {
 		staged := func(ctx context.Context) (archive.Verified, error) { return c.Staging.Release(ctx, &v.Run) }
 		c.addProbe(&machine, new(atomic.Pointer[guard.Answer]), staged)
@@ -84,17 +86,18 @@ func (c *Checker) emptyReport(v *decide.View) api.CheckReport {
 	}
 }
 
-// ForSupply answers a check request for an old archive whose upload would start no upgrade, and only make it available
-// to fleet members that catch up or roll back. The report then has just a warning that explains this. For any other
-// request, report.Ready is false, and the normal checks apply.
+// ForSupply answers a check request for a supply: an old archive that is uploaded only for fleet members that catch up
+// or roll back. Such an upload starts no upgrade, so the report has just a warning that says so.
+//
+// For any other request, report.Ready is false, and the normal checks apply.
 func (c *Checker) ForSupply(v *decide.View, opt api.CheckOptions) (report api.CheckReport, err error) {
 	report = c.emptyReport(v)
-	if opt.Head == nil {
+	if opt.Head == nil { // the request describes no upload
 		return report, nil
 	}
 
 	report.Archive, err = c.Trust.Supplies(v, *opt.Head)
-	if report.Archive == nil {
+	if report.Archive == nil { // the upload is an ordinary one, or is refused
 		return report, err
 	}
 

@@ -57,29 +57,30 @@ func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api
 	return report
 }
 
-// checkRollback checks that this machine can roll back to the target version of run. If a binary of that version is
-// kept, it becomes the previous binary, which is the one that a rollback restores. A refusal is also copied into the
-// result. The result is zero if a fleet member has to fetch the archive first.
-func (c *Checker) checkRollback(ctx context.Context, v *decide.View, run tracking.Run,
+// checkRollback checks that this machine can roll back to the target version of rollback, a run that need not be in
+// the record yet. A refusal is also copied into the result. The result is zero if a fleet member has to fetch the
+// archive first.
+func (c *Checker) checkRollback(ctx context.Context, v *decide.View, rollback tracking.Run,
 	skip []string) (tracking.Checked, *api.Refusal) {
 	releaseTarget := c.Binaries.HoldTarget()
 	defer releaseTarget()
 
-	// Selecting the target changes which binary an automatic rollback restores. A check of the last good release must
-	// not have that effect, so it restores the original selection afterward.
-	to := run.Archive.Version
+	// A rollback restores the binary that is selected as the previous one, so the check selects the target.
+	to := rollback.Archive.Version
 	selectedBefore := c.Binaries.PreviousVersion()
 	if to == decide.LastGood(&v.Run) && to != selectedBefore {
+		// The target is the last good release, which is kept because of an alarm. A mere check must not make it the
+		// target of automatic rollbacks, so undo the selection afterward.
 		defer c.selectTarget(context.WithoutCancel(ctx), v, selectedBefore)
 	}
 	c.selectTarget(ctx, v, to)
-	result, refusal := c.checkRollbackToPrevious(ctx, v, &run, skip)
+	result, refusal := c.checkRollbackToPrevious(ctx, v, &rollback, skip)
 
 	// A fleet member that lacks the binary can install it from an archive in the record.
 	lacksBinary := refusal != nil && decide.LacksTarget(refusal.Reason)
 	listed := decide.ArchiveOf(&v.Run, to)
 	if lacksBinary && c.c.InFleet && listed.Digest != "" {
-		result, refusal = c.checkRollbackFromArchive(ctx, v, &run, listed, skip)
+		result, refusal = c.checkRollbackFromArchive(ctx, v, &rollback, listed, skip)
 	}
 	if refusal == nil {
 		return result, nil

@@ -26,6 +26,8 @@ func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
 	} else {
 		t.Output.Retain("")
 	}
+
+	// There is no trace if it was removed already, or if the server shares its process, as in a test.
 	if t.traceRemoved || !t.Started.Booted {
 		return
 	}
@@ -36,7 +38,7 @@ func (t *Turn) CollectOutput(ctx context.Context, v *decide.View) {
 		t.Output.Set(saved.Run, t.trace().Read(ctx))
 	}
 
-	// Remove the trace once the new binary can no longer fail in its turn or its observation.
+	// The new binary can fail in its turn or in its observation, so the trace is removed only when both are over.
 	turnOver := failed || saved.Idle() || t.acceptedWithoutObservation(v)
 	if turnOver && !t.Started.Observed() {
 		t.trace().Remove()

@@ -185,19 +185,20 @@ func (d *Data) prune(run *tracking.Run) error {
 		return nil
 	}
 
-	olderBinaries, err := binfile.Versions(d.started.Program)
+	olderVersions, err := binfile.Versions(d.started.Program)
 	if err != nil {
 		return err
 	}
 	saved := d.started.Journal.Now()
 	target := saved.Target()
 	if !saved.Idle() || target == nil {
+		// During a turn or trial, or without a rollback target, it is not known which backups are still needed.
 		return nil
 	}
 
 	keptVersions := []string{target.OldVersion}
-	for _, binary := range olderBinaries {
-		keptVersions = append(keptVersions, binary.Name)
+	for _, version := range olderVersions {
+		keptVersions = append(keptVersions, version.Name)
 	}
 	return d.files.Prune(keptVersions)
 }

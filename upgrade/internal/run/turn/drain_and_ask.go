@@ -114,7 +114,8 @@ func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 	own.Answer = ""
 	own.Waiting = nil
 	if rules := t.journal().Guard; rules != nil {
-		own.Confirm = rules.Confirm // nobody can ask for this limit while the member restarts
+		// Record the time limit of the trial now, because nobody can ask this member for it during the restart.
+		own.Confirm = rules.Confirm
 	}
 	if err := t.Record.Swap(ctx, v, next); err != nil {
 		return err

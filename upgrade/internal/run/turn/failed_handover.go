@@ -30,14 +30,14 @@ func (t *Turn) announceWait() (end func()) {
 	return func() { startup.Unsetenv(guard.WaitsEnv) }
 }
 
-// recoverFromHandOver rolls back after the new process of a hand-over has failed with cause, while this process was
-// still serving. It restores the running binary at its path, and records the failure in the journal. If this process
-// cannot keep serving, it restarts by exec. On success it returns tracking.ErrConflict, so that the loop rereads the
-// record.
+// recoverFromHandOver handles a hand-over that has failed with cause, while this process was still serving. If this
+// process can serve on, the result is tracking.ErrConflict, so that the loop rereads the record.
 func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return nil // shutting down; the next start finds the new binary on trial
 	}
+
+	// If the hand-over was itself a rollback, its target may still work when an exec starts it.
 	if errors.Is(cause, cutoff.ErrNeedsExec) || t.shouldRetryByExec() {
 		return t.rollBackByExec(ctx, cause)
 	}
@@ -59,16 +59,19 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 }
 
 // rollBackHandOver restores the running binary at its path, after the new process of a hand-over has failed with cause.
-// This process then serves on if it can, and otherwise restarts by exec. saved is the journal as the new process left
-// it. On success the result is tracking.ErrConflict, so that the loop rereads the record.
+// saved is the journal as the new process left it. On success the result is tracking.ErrConflict.
 func (t *Turn) rollBackHandOver(ctx context.Context, cause error, saved *journal.Journal) error {
 	// This process cannot serve if it failed to reacquire what it had released for the next one.
 	canServe := !errors.Is(cause, restart.ErrNotReacquired)
+
+	// If the running binary must not be restored, the installed file stays.
 	if err := t.Started.CheckRestorable(ctx); err != nil {
 		restoreErr := fmt.Errorf("restore the previous binary: %w", err)
 		if !canServe {
+			// The installed file is the only binary left that might serve.
 			return t.restartByExec(ctx, errors.Join(cause, restoreErr))
 		}
+		// This process serves on, and the control loop fails the turn.
 		return t.abandonRecovery(cause, restoreErr)
 	}
 
@@ -81,6 +84,7 @@ func (t *Turn) rollBackHandOver(ctx context.Context, cause error, saved *journal
 		return t.restartByExec(ctx, cause)
 	}
 
+	// The binary is restored, and this process serves on.
 	err = t.editJournal(func(j *journal.Journal) {
 		*j = j.RolledBack(targetKept)
 		j.Tell = nil // the application kept serving with its data, so it needs no notification
@@ -88,6 +92,8 @@ func (t *Turn) rollBackHandOver(ctx context.Context, cause error, saved *journal
 	if err != nil {
 		return err
 	}
+
+	// The rollback has succeeded. The conflict only makes the loop reread the record.
 	return fmt.Errorf("upgrade: the new binary has written the record: %w", tracking.ErrConflict)
 }
 

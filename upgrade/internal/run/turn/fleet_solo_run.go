@@ -21,9 +21,10 @@ type Solo struct {
 }
 
 // Solo upgrades this member like a standalone server, with a private in-memory record, up to the restart. The next
-// process finds no turn, and finishes its trial independently. Solo returns nil only if the server is shutting down or
-// the application is busy, and otherwise the reason why it has not restarted. Only the loop calls it, with its view of
-// the shared record.
+// process finds no turn, and finishes its trial independently. Only the loop calls Solo, with its view of the shared
+// record.
+//
+// The error says why the member has not restarted. It is nil if the server is shutting down or the application is busy.
 func (t *Turn) Solo(ctx context.Context, sharedView decide.View, s Solo) error {
 	// The steps are taken by a second Turn, which has the private record.
 	soloTurn := t.newSoloTurn(s)
@@ -45,6 +46,8 @@ func (t *Turn) Solo(ctx context.Context, sharedView decide.View, s Solo) error {
 		}
 
 		step := soloTurn.nextSoloStep(&soloView, s, sharedView.Local.Digest)
+
+		// A busy application postpones the drain. t keeps track of that delay, because soloTurn ends with this call.
 		aboutToDrain := step.Do == decide.ActRequestRestart && !soloView.Local.Drained
 		if aboutToDrain && t.AskBusy(ctx, &sharedView) {
 			return nil

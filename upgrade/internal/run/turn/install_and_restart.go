@@ -103,8 +103,8 @@ func (t *Turn) recordReplacing(v *decide.View, prepared durable.Info) error {
 		upgradeAnalysis = t.nextAnalysis(v)
 	}
 
-	// The escape lets a last voter start its new binary without permission, if the old one keeps crashing in Apply.
-	// That binary is about to be installed anyway, so stop watching Apply, and clear the journal's Escape.
+	// An escape would start the new binary without permission, after repeated crashes in Apply. This member has its
+	// permission now, so stop watching Apply for crashes, and clear the journal's Escape.
 	t.Started.WatchApply(false)
 	return t.editJournal(func(j *journal.Journal) {
 		j.Phase = journal.PhaseReplacing
@@ -219,7 +219,9 @@ func (t *Turn) drainAndRecheck(ctx context.Context, v *decide.View) (ok bool, er
 func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress restartProgress,
 	splitInstall *swap.HalfCommit) error {
 	handOver := t.c.App.Restart.Overlaps
-	t.Life.Idle() // a hand-over lasts for the whole trial
+
+	// A hand-over blocks the control loop for the whole trial, which must not count as a stall.
+	t.Life.Idle()
 
 	// In a rollback, the running binary may hang anywhere, even in its restart method.
 	if !handOver && cutoff.InRollback(ctx) {
@@ -234,12 +236,14 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 	}
 
 	if handOver && !handOverChangedNothing(err) {
+		// A new process has run, or this one has lost what it released, so the hand-over needs its own recovery.
 		return t.recoverFromHandOver(ctx, err)
 	}
 	if ctx.Err() != nil {
 		return nil // shutting down; the next start continues
 	}
 
+	// A restart without a hand-over has failed, or a hand-over has failed without any effect.
 	// abortRestart can undo only a completed installation, so complete one that was split.
 	if splitInstall != nil {
 		err = errors.Join(err, t.Binaries.Install(ctx, nil))

@@ -21,12 +21,12 @@ func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
 	local := saved.Unlisted
 	run := &v.Run
 	if local.At.IsZero() || run.ID == "" {
-		return
+		return // no rollback waits to be listed, or the record has no run yet
 	}
 
 	inRun := run.ID == local.Run
 	if inRun && t.mayStillReportRollback(run, &saved.Bake) {
-		return
+		return // the run may yet report the rollback, so a later call decides
 	}
 
 	reportedByRun := inRun && run.FailedMember == t.Self && run.Reason == reasons.PutBack

@@ -63,10 +63,12 @@ func (p *Parts) editJournal(edit func(*journal.Journal)) error { return p.Starte
 const lineTimeout = 2 * time.Second
 
 // addLine appends a line to the transcript (event log) of v.Run, and reports whether it succeeded. A failure is only
-// logged. If the run has ended, a decide.LineCut is added to its entry in the history, even after later runs.
+// logged.
 func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) bool {
 	limited, cancel := wait.Within(ctx, lineTimeout)
 	defer cancel()
+
+	// EditRun also finds a run that a later one has replaced, and adds a decide.LineCut to its entry in the history.
 	found, err := p.Record.EditRun(limited, v.Run.ID, func(run *tracking.Run) bool {
 		run.Add(time.Now().UTC(), p.Self, kind, text)
 		return true
@@ -76,7 +78,8 @@ func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) b
 		return false
 	}
 
-	// The run is not in the record at all, as with a Solo. A line about aborted work then goes to the Notify hook.
+	// A LineCut reports aborted work, and must not get lost. If the record lacks the run, as with a Solo, the line
+	// goes to the Notify hook instead.
 	if !found && kind == decide.LineCut {
 		go p.Notices.Deliver(ctx, api.Notice{
 			ID:      events.NoticeID(p.Self, v.Run.ID, text),

@@ -39,8 +39,9 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 		usesPrevious: v.Run.Kind == tracking.KindRollback && !t.c.Checker.usesArchive(*v),
 	}
 
-	admitted := t.admittedEarlierInRun(v)
-	if !prep.usesPrevious && !admitted {
+	// A release from an archive must pass this member's trust policy, but only once in a run.
+	admittedEarlier := t.admittedEarlierInRun(v)
+	if !prep.usesPrevious && !admittedEarlier {
 		var refusal *api.Refusal
 		if errors.As(t.Trust.Admit(&v.Run, prep.release), &refusal) {
 			return t.fail(ctx, v, refusal.Reason, staging.NotAccepted+refusal.Message)
@@ -98,7 +99,7 @@ func (t *Turn) claimInJournal(v *decide.View, prep *preparation, rules *journal.
 		*j = j.Closed()
 		j.EndCommit()
 		j.NoteObserver(v.Local.Version, routes)
-		if j.Bake.Failed != "" {
+		if j.Bake.Failed != "" { // the last observation has ended in a rollback
 			j.Bake = journal.Bake{}
 		}
 
@@ -107,7 +108,9 @@ func (t *Turn) claimInJournal(v *decide.View, prep *preparation, rules *journal.
 		j.Run = v.Run.ID
 		j.Origin = v.Run.Origin
 		j.Attempt = prep.own.Attempt
-		// If a binary with an older library version is installed manually during the turn, this makes it fail the turn.
+
+		// This default is for a binary with an older library version that someone installs manually during the turn.
+		// That binary finds the text, and fails the turn instead of overwriting itself.
 		j.Trouble = journal.ManualInstall
 
 		// Describe the running binary.
@@ -246,6 +249,7 @@ func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, release archive
 		return nil, err
 	}
 
+	// The trace locates the new binary's output. It is created only in a real server process, not in a shared one.
 	if t.Started.Booted {
 		t.trace().Create(next)
 		t.traceRemoved = false
