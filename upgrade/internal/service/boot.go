@@ -43,7 +43,7 @@ func (s *Service) Boot(c *Config) error {
 	if c.Product == "" || c.Version == "" {
 		return c.errorf("Config.Product and Config.Version are required: archives name the product they are for")
 	}
-	if secret.IsKey(c.dir()) {
+	if secret.IsKey(c.dir()) { // a secret key was given in place of the path
 		return c.errorf("Config.Dir and %s name a directory: %w", c.dirVariable(), secret.ErrKey)
 	}
 

@@ -89,7 +89,8 @@ func (s *startupCheck) rereadFiles(ctx context.Context, path string) error {
 		}
 	}
 
-	// The application's files are always needed.
+	// The next start may do without the library's files above, but never without those of the application. An error
+	// here is harmless only if it is a lack of permission that the next start will not have.
 	for _, read := range s.appReads {
 		if err := read(); err != nil && !s.regainsPermission(err) {
 			return err

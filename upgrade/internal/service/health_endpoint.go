@@ -61,7 +61,7 @@ func (c *Config) healthDelay() time.Duration {
 func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 	delay := c.healthDelay()
 	drain := u.Drain
-	libraryDrains := c.Upgrade.Drain == nil && s.data == nil
+	libraryDrains := c.Upgrade.Drain == nil && s.data == nil // neither the application nor a data copy adds a hook
 	u.DrainTimeout = cmp.Or(u.DrainTimeout, 30*time.Second) + delay
 
 	u.Drain = func(ctx context.Context) (func(), error) {
@@ -70,8 +70,8 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 			until = time.Now()
 		}
 
-		// The library's own drain starts at once, and spends the delay asking clients to disconnect while it still
-		// serves. It lasts at least as long as the warning.
+		// The library's own drain starts at once. Until the warning ends, that drain keeps serving, and asks clients to
+		// disconnect.
 		if libraryDrains {
 			warning, cancel := context.WithDeadline(context.Background(), until)
 			defer cancel()

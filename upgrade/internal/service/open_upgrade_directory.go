@@ -65,6 +65,7 @@ func (f *fileOpener) note(err error) {
 func (f *fileOpener) openStores(dir string) {
 	engine := f.engine
 	needsDir := engine.Archives == nil || engine.Tracking == nil
+	// A standalone server disables upgrades if it needs dir for a store, but cannot write there.
 	if f.standalone && needsDir {
 		f.note(durable.Writable(dir))
 	}
@@ -78,9 +79,9 @@ func (f *fileOpener) openStores(dir string) {
 		}
 	}
 
-	// A fleet keeps its record in the database.
+	// Only a server outside a fleet needs a record file: a fleet keeps its record in the database.
 	needsRecord := engine.Tracking == nil && engine.Fleet == nil
-	if needsRecord && f.fatal == nil {
+	if needsRecord && f.fatal == nil { // after a fatal error, the server does not start anyway
 		record, err := tracking.NewFile(filepath.Join(dir, recordName))
 		f.note(err)
 		if err == nil {

@@ -42,13 +42,14 @@ func (r *restarts) track(c *upgrade.Config) {
 	r.trackRestartMethod(c)
 }
 
-// trackRestartMethod wraps the Restart hook of c, so that r counts a restart as in progress from the call on, unless it
-// fails and this process can keep serving.
+// trackRestartMethod wraps the Restart hook of c, so that r knows whether a restart is in progress.
 func (r *restarts) trackRestartMethod(c *upgrade.Config) {
 	start := c.Restart.Restart
 	isHandOver := c.Restart.Overlaps
 	c.Restart.Restart = func(ctx context.Context, path string) error {
 		markAborted := r.begin()
+
+		// If this process lingers after a hand-over, it must get no new requests from its servers or idle connections.
 		ctx = linger.With(ctx, func(hooks *linger.Hooks) {
 			hooks.StopServers = r.stopServers
 			hooks.CloseIdle = true

@@ -113,10 +113,13 @@ func (r *running) prepare(ctx context.Context) error {
 		}
 	}
 
-	// Catch up before serving other members, which would take this one for ready. Fleet members have no replica.
+	// A cluster member updates its replica first, because other members take it for ready once it serves them. A fleet
+	// member has no replica.
 	if engineConfig.Fleet == nil {
 		c.sync(ctx, engineConfig.Cluster)
 	}
+
+	// An application that sets SyncTimeout has chosen to count as healthy even while its replica is behind.
 	r.servesBehind.Store(c.SyncTimeout != 0)
 	r.engine.Store(r.o)
 

@@ -95,7 +95,8 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 		Handler:           traffic.Internal{Handler: s.Peers()},
 		ReadHeaderTimeout: peerTimeout,
 		IdleTimeout:       peerTimeout,
-		// Every certificate check ends in a failed handshake. A member that is rejected reports that itself.
+		// The server's errors go to the debug log, because failed handshakes are routine: every certificate check
+		// causes one. A member whose certificate is rejected reports that itself.
 		ErrorLog: hclog.New(&hclog.LoggerOptions{Output: debugLog{log}, DisableTime: true}).StandardLogger(nil),
 	}
 	if err := c.Sockets.Attach(server); err != nil {
@@ -122,8 +123,7 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 		return
 	}
 
-	// The drain pauses the port. While the port accepts in spite of that, pendingPause holds the function that pauses
-	// it again.
+	// pendingPause holds a function that pauses the port. It is set only while the port accepts after a drain.
 	var pendingPause atomic.Pointer[func()]
 	pauseIfAccepting := func() {
 		if pause := pendingPause.Swap(nil); pause != nil {
@@ -131,7 +131,7 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 		}
 	}
 
-	// Accept again as soon as the drain is complete.
+	// The drain pauses the port. Accept again as soon as the drain is complete.
 	drain := u.Drain
 	u.Drain = func(ctx context.Context) (func(), error) {
 		undoDrain, err := drain(ctx)
@@ -141,10 +141,10 @@ func (s *Service) answerWhileDrained(u *upgrade.Config) {
 		pause := listener.AcceptMeanwhile()
 		pendingPause.Store(&pause)
 
-		// If the drain is undone, the port accepts for good. A failed restart may have paused it without the knowledge
-		// of undoDrain, so resume it here.
 		undo := func() {
-			pendingPause.Store(nil)
+			pendingPause.Store(nil) // the server carries on, so the port must not be paused again
+
+			// A failed restart may have paused the port already. undoDrain does not know that, so resume the port here.
 			listener.AcceptMeanwhile()
 			if undoDrain != nil {
 				undoDrain()

@@ -79,6 +79,8 @@ func (t *Turn) reportProcess(v *decide.View, report *tracking.Report) {
 // and trial of its binary.
 func (t *Turn) reportProgress(v *decide.View, report *tracking.Report) {
 	report.Lacks = v.Local.FetchFailure
+
+	// The report keeps its earlier claim to hold the archive, unless this process knows better.
 	switch {
 	case v.Local.VerifiedSums != "":
 		report.Holds = v.Local.VerifiedSums
@@ -104,6 +106,7 @@ func (t *Turn) reportProgress(v *decide.View, report *tracking.Report) {
 		report.NoWayBack = v.Boot
 	}
 
+	// The coordinator must not see passed checks and grant a turn while this member may still roll back.
 	if withholdsPassedChecks(v, report.Checked) {
 		report.Checked = nil
 	}

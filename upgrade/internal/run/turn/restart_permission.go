@@ -27,11 +27,11 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 	return decide.Step{}, nil
 }
 
-// renewPermission restarts the lease on a standalone server's permission to restart, after a drain that may have been
-// long. No other member has to agree. It returns tracking.ErrConflict if the run, the membership or the installed
-// binary has changed meanwhile.
+// renewPermission renews a standalone server's permission to restart, after a drain that may have been long. No other
+// member has to agree. It returns tracking.ErrConflict if the run, the membership or the installed binary has changed
+// meanwhile.
 func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
-	// The lease counts from before the checks that justify it.
+	// The permission is a lease. Its time counts from now, before the checks that justify it.
 	renewed := t.departure.Lease()
 	renewed.Sent = time.Now()
 
@@ -47,8 +47,10 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 		return err
 	}
 
-	// checkManualInstall comes last, because it may undo the drain.
+	// The run has changed if the revision differs. The membership has changed if the server is no longer standalone.
 	recordChanged := revision != v.Rev || !v.Standalone()
+
+	// checkManualInstall comes last, because it may undo the drain.
 	if recordChanged || t.checkManualInstall(ctx, &v).Do != decide.ActNothing {
 		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
 	}

@@ -47,11 +47,11 @@ func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 		return t.Canary.Baseline(next)
 	}
 
-	// Wait is how long the analysis may prolong any trial for lack of traffic.
+	// The analysis may prolong the trial of any member for this long, if traffic is lacking.
 	next.Wait = t.AnalysisLimit(&run.Rules)
 
-	// Limit is how long a canary may stay on trial. An automatic run always sets it. Any other run leaves it at zero if
-	// MinHealthy is short, as in tests and demos.
+	// Limit lets a canary stay on trial for the same time. It stays zero in an operator's run with a short MinHealthy,
+	// as in tests and demos.
 	shortTrial := limits.ShortensTrials(t.c.Trial.c.Limits.MinHealthy)
 	if next.Automatic || !shortTrial {
 		next.Limit = next.Wait
@@ -113,9 +113,13 @@ func (t *Turn) updateBaseline(v *decide.View) {
 	}
 }
 
-// extendForAnalysis extends the trial of a healthy binary while canary analysis or the replica check still waits for
-// evidence. until is the latest end of that wait, or zero if there is none, and awaits names its cause. own is this
-// member's turn, or nil for a trial without one. soaked means that the binary has been healthy for MinHealthy.
+// extendForAnalysis extends the trial of a healthy binary while canary analysis or the replica check waits for
+// evidence.
+//
+// own is this member's turn, or nil for a trial without one. soaked means that the binary has been healthy for
+// MinHealthy.
+//
+// until is the latest end of the wait, or zero if there is no wait. awaits names what the analysis waits for.
 func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *tracking.Turn,
 	soaked bool) (until time.Time, awaits string) {
 	if t.journal().IsRollback() {
@@ -132,6 +136,7 @@ func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *trac
 
 	// If it does not, and MinHealthy has passed, the replica check comes last, and may need time of its own.
 	if until.IsZero() && soaked {
+		// The replica check treats a binary without a turn like a canary.
 		var warning string
 		until, warning = t.Integrity.Verify(ctx, isCanary || own == nil)
 		t.addWarning(ctx, v, warning)

@@ -77,8 +77,9 @@ func (t *Trial) WatchBake(ctx context.Context) {
 
 	// A watchdog is needed only while an exit would count as a crash of the observed binary.
 	observed := started.Observed() && t.journal().Idle()
-	exitMayCount := bake.CountsEveryExit() || bake.Running
+	exitMayCount := bake.CountsEveryExit() || bake.Running // Running makes the next start count a crash
 	if !observed || started.Ending() || !exitMayCount {
+		// The binary is not observed, the server is shutting down on purpose, or its exit would not count.
 		return
 	}
 
@@ -89,8 +90,8 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	}
 	t.wakeWhenWatchdogExits()
 
-	// A watchdog that is merely a witness only notes how the server exits, and needs neither of these.
-	if t.journal().Bake.WitnessPID == 0 {
+	// Heartbeats and lending are for a full watchdog. A mere witness only notes how the server exits.
+	if t.journal().Bake.WitnessPID == 0 { // the watchdog is a full one
 		started.Watchdog.StartHeartbeats()
 		started.Watchdog.LendOnce(t.c.Lend)
 	}

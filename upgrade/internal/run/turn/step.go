@@ -30,7 +30,9 @@ const filesLimit = 2 * time.Minute
 
 // Do performs the step s, which package decide chose from v. It ignores steps that belong to other packages.
 func (t *Turn) Do(ctx context.Context, v *decide.View, s decide.Step) error {
-	if v.Run.Kind == tracking.KindRollback || v.Local.Standing.Stalled { // the application may hang anywhere
+	// In a rollback or after a stall, the application may hang anywhere. The mark on ctx lets a restart override
+	// obstacles such as unfinished requests.
+	if v.Run.Kind == tracking.KindRollback || v.Local.Standing.Stalled {
 		ctx = cutoff.Rollback(ctx)
 	}
 	t.Life.Expect(t.stepLimit(s))
@@ -51,7 +53,7 @@ func (t *Turn) Do(ctx context.Context, v *decide.View, s decide.Step) error {
 	case decide.ActRequestRestart:
 		return t.RequestRestart(ctx, *v)
 	case decide.ActUndrain:
-		if s.Wait > 0 {
+		if s.Wait > 0 { // the restart request got no answer, so the next one has to wait
 			t.Postpone(s.Wait)
 		}
 		t.Undrain()

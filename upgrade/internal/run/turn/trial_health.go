@@ -131,13 +131,17 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 
 	v.Local.Analysis = t.Canary.Result()
 	t.updateWatch(ctx, *v)
+
+	// The binary may have failed the check next-upgrade, and be left in place. t.stuck then says why.
 	if v.Local.OnTrial && v.Local.CannotRollBack == "" {
-		v.Local.CannotRollBack = t.stuck // the result of the check next-upgrade
+		v.Local.CannotRollBack = t.stuck
 	}
 
+	// A soaking binary is healthy, but not accepted yet. Unless the analysis delays it, it waits only for MinHealthy.
 	rejoin := v.Local.Rejoin
 	awaitsMinHealthy := rejoin != nil && rejoin.Soaking && rejoin.AnalyzedUntil.IsZero()
 	if awaitsMinHealthy {
+		// SoakLeft must stay positive, because 0 means that the binary is not waiting.
 		v.Local.SoakLeft = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.healthyAt))
 	}
 	return err
@@ -151,10 +155,12 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		return nil, nil
 	}
 
-	reason, problem, err := t.checkRejoin(ctx, &v, ownTurn)
+	reasonCode, problem, err := t.checkRejoin(ctx, &v, ownTurn)
 	if err != nil {
 		return nil, err
 	}
+
+	// The check next-upgrade may have left warnings for the transcript.
 	for _, text := range t.warnings {
 		t.addLine(ctx, v, decide.LineWarning, text)
 	}
@@ -166,10 +172,10 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		Attempt: ownTurn.Attempt,
 		Boot:    t.Started.BootID,
 		Program: v.Local.Digest,
-		Reason:  reason,
+		Reason:  reasonCode,
 		Trouble: problem.Why,
 	}
-	if problem.Why == "" {
+	if problem.Why == "" { // the binary is healthy
 		t.observeSoaking(ctx, &v, ownTurn, rejoin)
 	} else {
 		t.healthyAt = time.Time{} // MinHealthy begins again
@@ -298,8 +304,8 @@ func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 // the value is unchanged when read back from the record.
 func (t *Trial) deadline() time.Time { return t.Started.RollbackDeadline().UTC().Truncate(time.Second) }
 
-// recordProgress records in the journal that the new binary has joined the cluster or, if ownTurn shows that, has been
-// accepted. Acceptance ends the trial, raises the machine's downgrade protection, and starts the observation.
+// recordProgress records in the journal how far the new binary has come in ownTurn: it has joined the cluster, or it
+// has been accepted.
 func (t *Trial) recordProgress(ctx context.Context, ownTurn tracking.Turn, v *decide.View) error {
 	saved := t.journal()
 	if saved.Phase == journal.PhaseReturning {
@@ -308,12 +314,14 @@ func (t *Trial) recordProgress(ctx context.Context, ownTurn tracking.Turn, v *de
 
 	joinRecorded := saved.Phase == journal.PhaseRunning && saved.Run == v.Run.ID
 	if ownTurn.State == tracking.Accepted {
-		if joinRecorded && saved.Confirmed {
+		if joinRecorded && saved.Confirmed { // the acceptance is recorded too
 			return nil
 		}
+		// Acceptance ends the trial, raises the machine's downgrade protection, and starts the observation.
 		return t.recordAcceptance(ctx, ownTurn, v)
 	}
 
+	// The binary has joined, but is not accepted yet.
 	if joinRecorded {
 		return nil
 	}

@@ -61,6 +61,7 @@ func (t *Trial) nextRules(rollback bool) *journal.Guard {
 		Others:       t.otherVoters(),
 	}
 
+	// A restart from outside needs the server's original directory and umask. They are saved only if both are known.
 	dir, err := started.Start.WorkDir()
 	if err == nil && started.Start.Umask != nil {
 		rules.Dir = []byte(dir)

@@ -44,7 +44,8 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, inCluster bool) (d
 	}
 	t.Started.Trial.Judged(time.Now(), problem)
 
-	// Passed: healthy for MinHealthy. Stays: it has not passed by its deadline, but cannot be rolled back.
+	// The trial passes once the binary has been healthy for MinHealthy. A binary that misses its deadline "stays" if it
+	// cannot be rolled back.
 	rules := t.savedOrShortestRules(&saved)
 	state := decide.Trial{RollbackAt: t.deadline()}
 	state.Passed, state.Stays = t.Started.Standing(rules)
@@ -53,7 +54,7 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, inCluster bool) (d
 	if state.Passed {
 		const soaked = true
 		analyzedUntil, _ := t.extendForAnalysis(ctx, v, nil, soaked)
-		state.Passed = analyzedUntil.IsZero()
+		state.Passed = analyzedUntil.IsZero() // zero means that the analysis needs no more time
 	}
 	return state, nil
 }

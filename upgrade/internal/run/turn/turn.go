@@ -123,7 +123,7 @@ func (t *Turn) Apply(ctx context.Context, v *decide.View, s decide.Step) error {
 // have changed the run meanwhile, so it rereads the run and reapplies step on conflicts, as long as this member's turn
 // is unchanged.
 func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(decide.View) decide.Step) error {
-	// In waves, other members have probably changed the run, so a write from v would only conflict.
+	// Outside waves, v is probably still current, so try it first. In waves, a write from v would likely conflict.
 	if !v.InWaves() {
 		err := t.Apply(ctx, &v, step(v))
 		if !errors.Is(err, tracking.ErrConflict) {
@@ -131,6 +131,7 @@ func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(deci
 		}
 	}
 
+	// Other members have changed the run, or probably have. Retry from a fresh view until no write conflicts.
 	for {
 		var err error
 		v, err = t.Record.Reread(ctx, v) // fails if this member's turn has changed

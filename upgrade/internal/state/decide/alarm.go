@@ -76,7 +76,7 @@ func (v *View) updateOwnAlarm() Step {
 	previous := v.Run.Analyzed()
 	runOver := v.Run.Status != tracking.Working
 	updated, run := v.nextAlarm(previous, v.analysisOf, v.alarmOverruled(), runOver)
-	if run == nil {
+	if run == nil { // nothing has changed
 		return Step{}
 	}
 
@@ -85,6 +85,7 @@ func (v *View) updateOwnAlarm() Step {
 	resumes := v.pausedForAlarm() && (ended || isOnlyWorseThanLastGood(updated.Evidence))
 
 	if ended || resumes {
+		// The alarm no longer holds the run. Held stays set only to record that an operator has overruled the alarm.
 		updated.Held = operatorLiftedAlarmPause(previous, run)
 	}
 	if resumes {
@@ -112,10 +113,13 @@ func (v *View) liftAlarmPause(run *tracking.Run) {
 // ofCrashes reports whether crashes are the evidence for the alarm a.
 func ofCrashes(a tracking.RunAnalysis) bool { return a.Evidence != nil && a.Evidence.Crashes > 0 }
 
-// nextAlarm applies the members' verdicts to previous, the stored analysis of a release: it raises or ends the alarm,
-// or updates the evidence. It returns the new analysis, and a draft of the run with any transcript line, or nil if
-// nothing has changed. overruled means that an operator has overruled the alarm, and runOver that the release's run is
-// not in progress.
+// nextAlarm applies the members' verdicts to previous, the stored analysis of a release. It raises or ends the alarm,
+// or updates the evidence.
+//
+// overruled means that an operator has overruled the alarm. runOver means that the release's run is not in progress.
+//
+// It returns the new analysis, and a draft of the run with any transcript line. The draft is nil if nothing has
+// changed.
 func (v *View) nextAlarm(
 	previous tracking.RunAnalysis, verdict verdicts, overruled, runOver bool,
 ) (tracking.RunAnalysis, *tracking.Run) {
@@ -127,8 +131,10 @@ func (v *View) nextAlarm(
 	firstAlarm := previous.Alarm == "" && count.warrantsAlarm()
 	anotherAlarm := overruled && hasNewFinding
 	if firstAlarm || anotherAlarm {
-		// Held keeps the alarm from pausing the run again. It stays set only while all findings are accepted.
+		// An operator's acceptance of some findings lapses when the run ends.
 		lapsed := runOver && acceptedOnlyDuringRun(count.first)
+
+		// Held keeps the alarm from pausing the run again. A new finding or a lapsed acceptance clears it.
 		updated.Held = previous.Held && !hasNewFinding && !lapsed
 		return v.raiseAlarm(updated, count)
 	}
@@ -150,9 +156,10 @@ func acceptedOnlyDuringRun(evidence *tracking.Analysis) bool {
 	return MainFinding(evidence) == ""
 }
 
-// refreshAnalysis updates the degraded members and the evidence in state, and reports whether either has changed. count
-// summarizes the members' verdicts, and hasNewFinding means that it is about findings that no operator has accepted.
-// endReason is set if the alarm of state is about to end.
+// refreshAnalysis updates the degraded members and the evidence in state, and reports whether either has changed.
+//
+// count summarizes the members' verdicts. hasNewFinding means that count covers findings that no operator has accepted.
+// endReason is set if the alarm is about to end.
 func refreshAnalysis(
 	state *tracking.RunAnalysis, count verdictCount, verdict verdicts, hasNewFinding bool, endReason string,
 ) (changed bool) {
@@ -167,7 +174,8 @@ func refreshAnalysis(
 	alarmContinues := state.Alarm != "" && endReason == ""
 	replacement := newerEvidence(state.Evidence, count.first, verdict, alarmContinues)
 
-	// An operator accepts the stored evidence, so it must have the new findings that the status shows.
+	// New findings must get into the stored evidence. The status shows them, but an operator who overrules the alarm
+	// accepts only the stored ones.
 	if hasNewFinding && replacesFindings(count.first, state.Evidence) {
 		replacement = count.first
 	}
