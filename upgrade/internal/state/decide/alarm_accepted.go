@@ -95,18 +95,20 @@ func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_
 		return all, false
 	}
 
-	// Prefer the new findings that can hold the run.
+	// Try the new findings against the previous binary first, because only they can hold the run.
 	newFindings := verdict.where(func(a *tracking.Analysis) bool { return isNew(accepted, a) })
 	if count := v.countVerdicts(newFindings.where(isWorseThanPrevious)); count.warrantsAlarm() {
 		return count, true
 	}
 
-	// Those are too few to hold the run, so the evidence must be a result that holds no run.
+	// The new findings may warrant an alarm only together with those against the last good version. Such an alarm must
+	// not hold the run, so its evidence is a finding against the last good version.
 	if count := v.countVerdicts(newFindings); count.warrantsAlarm() {
 		count.first = v.countVerdicts(newFindings.where(isOnlyWorseThanLastGood)).first
 		return count, true
 	}
 
+	// The new findings alone warrant no alarm, so the evidence is an accepted finding.
 	all.first = v.acceptedEvidence(accepted, verdict)
 	return all, false
 }

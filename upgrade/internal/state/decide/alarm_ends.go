@@ -31,8 +31,10 @@ func (v *View) endAlarm(state tracking.RunAnalysis, reason string) (tracking.Run
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
 
-// whyAlarmEnds returns the reason to end the canary alarm of state, or "" if there is no alarm or it continues. count
-// summarizes the members' current verdicts. runOver means that the release's run is not in progress.
+// whyAlarmEnds returns the reason to end the canary alarm of state, or "" if there is no alarm or it continues.
+//
+// count summarizes the members' current verdicts. overruled means that an operator has overruled the alarm. runOver
+// means that the release's run is not in progress.
 func (v *View) whyAlarmEnds(
 	state tracking.RunAnalysis, count verdictCount, verdict verdicts, overruled, runOver bool,
 ) string {
@@ -45,7 +47,8 @@ func (v *View) whyAlarmEnds(
 	case !v.Run.Committed.IsZero():
 		return version + " was committed"
 	case overruled && v.replacing(version):
-		// Keep the alarm, because it stores the accepted findings, and a member may still roll back to version.
+		// A member may still roll back to version. The alarm stays, because it stores the findings that the operator
+		// has accepted for that version.
 		return ""
 	case overruled && runOver:
 		return "an operator has overruled it"

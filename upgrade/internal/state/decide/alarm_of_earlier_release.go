@@ -79,7 +79,7 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 	if ending.Alarm == "" {
 		return
 	}
-	ending.Deferred = nil
+	ending.Deferred = nil // the second turns that the ending run has promised do not carry over
 
 	// A retry takes that alarm over as its own, unless it is about crashes.
 	if next.RetryOf == v.Run.ID && !ofCrashes(ending) {
@@ -89,6 +89,7 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 		return
 	}
 
+	// The alarm joins the list if next is no retry, or if the alarm is about crashes.
 	ending.Held = v.alarmOverruled() // in the list of earlier alarms, Held means overruled
 	next.Alarms = appendEarlierAlarm(next.Alarms, ending)
 }

@@ -47,13 +47,18 @@ func (v *View) alarmHolds() bool {
 	if v.tooOld(v.Run.From) {
 		return false
 	}
+
+	// A rollback may be the way out of a bad release, so only some alarms hold it.
 	if v.Run.Kind == tracking.KindRollback && !v.mayHoldRollback(state) {
 		return false
 	}
 
+	// A release that is no worse than the one it replaces may go on, because a dependency may be at fault.
 	if isOnlyWorseThanLastGood(state.Evidence) {
 		return false
 	}
+
+	// A single member's crashes can raise the alarm, but they hold the run only if enough members have crashed.
 	if ofCrashes(state) {
 		return v.crashesHoldRun(len(state.Degraded))
 	}

@@ -128,15 +128,14 @@ func (v *View) countVerdicts(resultOf verdicts) verdictCount {
 		switch result.Verdict {
 		case tracking.VerdictFailed:
 			count.failed = result
-			continue
+			continue // a failed trial is kept apart: it is neither counted nor a candidate for count.first
 		case tracking.VerdictDegraded:
-			count.countDegraded(id, result)
+			count.countDegraded(id, result) // also puts a degraded result in count.first, the result to show
 		case tracking.VerdictPassed:
 			count.judged++
 		}
 
-		// count.first is the result to show. Until a degraded result takes that place, it is the most informative one
-		// among the members that have had their turns.
+		// While no result is degraded, show the most informative one from a member that has had its turn.
 		if betterEvidence(result, count.first) && v.TurnResult(id) != nil {
 			count.first = result
 		}

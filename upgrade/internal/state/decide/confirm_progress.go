@@ -102,12 +102,12 @@ const (
 	changeAccepts
 )
 
-// witnessedChangeOf compares turn, as a step would write it, with the same member's turn in the current run.
+// witnessedChangeOf classifies the change that a step makes to a member's turn. turn is what the step would write.
 func (v *View) witnessedChangeOf(turn tracking.Turn) witnessedChange {
 	before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
 
-	// A step that skips the leader's trial, because leadership keeps coming back, counts as a voter's restart: the
-	// last leader may have crashed, and not have reported that yet.
+	// The leader's trial is skipped if leadership keeps coming back. The cause may be a crash that the last leader has
+	// not reported yet, so the skip needs the same witnesses as a voter's restart.
 	if v.skipsForReturns(*before, turn) {
 		return changeRestartsVoter
 	}

@@ -21,8 +21,8 @@ func (v View) Coordinate() Step {
 		v = v.WithDown(v.Holder())
 	}
 
-	// A run that is neither staging nor working is coordinated without a takeover. A takeover writes to the record, and
-	// while nothing is staged, there may be members without this library, which would not understand that log entry.
+	// A leader normally takes a run over by writing to the record. It skips that unless the run is staging or working,
+	// because members without this library may exist while nothing is staged. They would not understand the log entry.
 	if v.Run.Status != tracking.Staging && v.Run.Status != tracking.Working {
 		return v.coordinateAtRest()
 	}

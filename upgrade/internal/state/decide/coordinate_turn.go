@@ -32,11 +32,12 @@ func (v View) coordinateTurn(turn tracking.Turn) Step {
 		return v.handleFailedTurn(turn, turn.Reason, turn.Member+" "+turn.Text)
 	}
 
-	revocable := !isRestarting(turn) && turn.State != tracking.Accepted // it has no permission to restart yet
+	// A turn can be revoked until its member has permission to restart.
+	revocable := !isRestarting(turn) && turn.State != tracking.Accepted
 	if revocable && v.hasFatalFailure() {
 		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: another member has failed")
 	}
-	if revocable && v.alarmHolds() { // the turn would time out in the pause
+	if revocable && v.alarmHolds() { // the alarm pauses the run, and the turn would time out meanwhile
 		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm")
 	}
 
@@ -45,6 +46,7 @@ func (v View) coordinateTurn(turn tracking.Turn) Step {
 		return v.timeOutTurn(turn)
 	}
 
+	// The coordinator records the remaining time at intervals, so that its successor can continue the timeout.
 	if spent >= budgetRewrite {
 		return v.saveRemainingBudget(turn.Member, spent)
 	}

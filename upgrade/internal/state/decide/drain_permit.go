@@ -74,10 +74,11 @@ func (v *View) rollbackPrecedesNextDrain() bool {
 }
 
 // failedPredecessor returns a refusal if a new drain must not begin, because the last drain or restart has failed. This
-// keeps a patch that has broken one machine from reaching the next. follows is the ID of the drain or restart that had
-// already ended when the caller began to wait, or "".
+// keeps a patch that has broken one machine from reaching the next.
+//
+// follows is the ID of an earlier drain or restart whose outcome the caller already knows, or "".
 func (v *View) failedPredecessor(follows string) error {
-	// The drained member has left the cluster instead of returning.
+	// A drain has failed if its member has left the cluster instead of returning.
 	holder := v.Holder()
 	if _, listed := v.MemberOf(holder); holder != "" && !listed {
 		wait := v.holderWait()
@@ -101,6 +102,7 @@ func (v *View) failedPredecessor(follows string) error {
 		return nil // for a caller that names no predecessor, the failure has expired
 	}
 
+	// The caller may have overlooked the failure.
 	refusal := refuseDrainAfterFailure(last)
 	if follows == "" {
 		refusal.Message += "; drains are refused for a minute, unless follows is " + last.ID
@@ -210,7 +212,7 @@ func (v *View) ReserveDrain(member string) (*tracking.Run, error) {
 
 	drain := v.Run.Restart
 	if !situation.OutOfRotation(drain, member) {
-		return nil, v.drainProgress(member)
+		return nil, v.drainProgress(member) // the member may not stop while it is in service
 	}
 
 	// A repeated request passes the gate again, since another member may have failed meanwhile.
@@ -222,8 +224,10 @@ func (v *View) ReserveDrain(member string) (*tracking.Run, error) {
 	if v.currentBoot(member) != drain.Turn.OldBoot {
 		return nil, drainPending(member, member+" has not confirmed that it is still drained")
 	}
+
+	// Only the member of the current drain can hold a reservation, so any holder is this member.
 	if v.Holder() != "" {
-		return nil, nil // an earlier request has already reserved this member's absence
+		return nil, nil // an earlier request has made the reservation
 	}
 
 	return v.runWithReservedAbsence(), nil

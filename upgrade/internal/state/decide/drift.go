@@ -41,20 +41,24 @@ func (v *View) versionExpectedOn(id, running string) string {
 
 	common := v.commonVersionDespiteLostRollback()
 
-	// The common version applies to every member if the last run finished or was committed, even if it was removed.
+	// Every member should have the common version once the last run has finished or was committed.
 	if finished(run) || !run.Committed.IsZero() {
 		return common
 	}
 
-	// After a run that stopped halfway, a member may keep the version that a turn has installed.
+	// The run is unfinished, so a member may keep the version that a turn has installed.
 	lastTurn := v.Reports[id].Last
 	switch {
 	case lastTurn != nil && lastTurn.Run == run.ID && lastTurn.State == tracking.Done:
+		// The member has completed its turn in this run.
 		return lastTurn.Version
 	case !run.Started.IsZero() && running == run.Archive.Version:
-		return running // the member's turn was cut short, or belonged to the run that this one retried
+		// The member has this run's version without a completed turn in it. Its turn was cut short, or belonged to the
+		// run that this one retried.
+		return running
 	case lastTurn != nil && lastTurn.Version == running && !v.older(running, common):
-		return running // an earlier run stopped halfway
+		// The member has its version from an earlier run that stopped halfway.
+		return running
 	}
 	return common
 }
@@ -100,22 +104,23 @@ func (v *View) Committed() bool {
 		return false
 	}
 
-	// If a fleet remembers a rollback to a version newer than the committed one, it was upgraded after the commit.
+	// A fleet may remember a rollback that its database has lost. If that rollback restored a version newer than the
+	// committed one, the fleet was upgraded after the commit.
 	if v.precedes(commonVersion(&v.Run), v.lostRollback().BackTo) {
 		return false
 	}
 
 	ids := v.reportingIDs()
 	if !slices.ContainsFunc(ids, v.upgradedSinceCommit) {
-		return true
+		return true // no member has moved on from the committed version
 	}
 
-	// Some member has been upgraded since the commit. The commit is void if all members now run the same version.
+	// Some member was upgraded after the commit. If all members run one version, they have all left the commit behind.
 	if v.sharedVersion(ids) != "" {
 		return false
 	}
 
-	// With mixed versions, the commit stands as long as no member of a fleet runs a release beyond the fleet's target.
+	// The versions are mixed. The commit stands unless a member of a fleet runs a release beyond the fleet's target.
 	beyondTarget, _ := v.aheadOfTarget()
 	return beyondTarget == ""
 }

@@ -13,7 +13,8 @@ func (v View) remedyFor(member, reason string) string {
 		return ""
 	}
 
-	// A retry would spread a release that has timed out, and cannot be rolled back.
+	// A member that has timed out after its migration cannot roll back. The advice for a timeout does not fit then,
+	// because a retry would spread that release.
 	migrated := v.irreversible(member) && v.runningVersion(member) == v.Run.Archive.Version
 	if reason == reasons.MemberTimeout && migrated {
 		reason = reasons.NoWayBack
@@ -24,6 +25,8 @@ func (v View) remedyFor(member, reason string) string {
 		FailedMember: &member,
 		FailedCheck:  NilIfEmpty(v.failedCheck(member)),
 	}
+
+	// A run that fails while staging gets no start time, which tells Remedy that there is nothing to retry.
 	if v.Run.Status != tracking.Staging {
 		status.StartedAt = &v.Run.Started
 	}

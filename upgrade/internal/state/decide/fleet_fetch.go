@@ -292,9 +292,11 @@ func (v *View) fetchTimerExpired(now time.Time, id string, timer stopwatch) bool
 // timeAdmitted starts or restarts the timers of the members that are admitted to fetch the release, and have yet to run
 // their checks. A timer restarts whenever the value that it tracks changes.
 func (t *Timers) timeAdmitted(now time.Time, v *View) {
-	// A timer tracks one of two values. A download may be queued behind others, so the first value changes with the
-	// progress of any download: fewest is the lowest number of unchecked members so far. The second is constant.
+	// A download may be queued behind others, so its timer restarts when any download makes progress. Progress lowers
+	// t.fewest, the lowest number of unchecked members so far.
 	duringDownload := fmt.Sprint(v.Run.ID, " ", t.fewest)
+
+	// After the download, the tracked value is constant, so the timer does not restart again.
 	afterDownload := v.Run.ID
 
 	for _, id := range v.Run.Fetch.Members {

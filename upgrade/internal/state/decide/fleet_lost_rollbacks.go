@@ -65,9 +65,11 @@ func sameOutcome(a, b tracking.Outcome) bool {
 func ownOutcomes(run *tracking.Run) (all []tracking.Outcome) {
 	target := run.Archive.Version
 
+	// A rollback counts as soon as it has granted a turn.
 	leavesRelease := run.Kind == tracking.KindRollback && run.From != "" && run.From != target
 	begun := finished(run) || !noTurnGranted(run)
 	if leavesRelease && begun {
+		// An operator who cancels an automatic rollback has intervened, so it no longer counts as automatic.
 		cancelledByOperator := run.CancelledBy != "" && !IsAutomatic(run.CancelledBy)
 		all = append(all, tracking.Outcome{
 			Version:   run.From,
@@ -221,9 +223,10 @@ func (v View) repairRecord() Step {
 	if v.Rewound {
 		v.Halt(&run)
 	} else {
-		run.Waiting = v.Run.Waiting
+		run.Waiting = v.Run.Waiting // Draft has cleared it, but the run still waits for the same thing
 	}
 
+	// Log each rollback that the record had lost, and remove the run if it would reinstall the rolled-back release.
 	for _, outcome := range merged {
 		if !isUnrecordedRollback(outcome, recorded) {
 			continue

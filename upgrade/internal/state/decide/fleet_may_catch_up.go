@@ -29,13 +29,14 @@ func (v *View) CatchUpKind() (kind string) {
 	}
 
 	if running == v.Run.Fleet.Undone {
-		return tracking.KindRollback
+		return tracking.KindRollback // the fleet has rolled back from this very version
 	}
 	if v.precedes(running, target) {
 		return tracking.KindUpgrade
 	}
 
-	// The member is not behind the target, but leaves a release that was rolled back.
+	// The member is not behind the target. It must still leave its release if the record rejects it, for example after
+	// an earlier rollback, unless an operator has installed it again.
 	if !v.ownReleaseInstalledAgain() && v.rejectedOnRecord(running) {
 		return tracking.KindRollback
 	}

@@ -19,10 +19,11 @@ func (v *View) ShareIrreversible() Step {
 		return Step{}
 	}
 
+	// The history lists the fleet's minimum versions in ascending order. Its first entry is permanent.
 	history := v.limitHistory()
 	insertAt := v.placeAmongMinimums(history, running)
 	if insertAt == 0 {
-		return Step{} // even the first entry, which is permanent, is higher than the running version
+		return Step{} // the permanent minimum is higher, so it covers the running version
 	}
 	if history[insertAt-1] == running {
 		return Step{} // recorded already
@@ -155,13 +156,14 @@ func (v *View) Abandon(by, why string) tracking.Run {
 // the schema. That lifts the version's ban on older binaries (NoWayBack), so that they may serve again, and cancels an
 // upgrade to it. The result is nil if the declaration is on record already.
 func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
-	// Apply any commit first, because older library versions do not record it in the history of minimum versions.
+	// A commit makes a minimum version permanent. Older library versions do not record that, so apply the commit here.
 	if !v.Run.Committed.IsZero() {
 		v.NoteCommit(&v.Run, commonVersion(&v.Run))
 	}
 
+	// The declaration is a repeat if version has a retraction, and is no longer the fleet's minimum (Oldest).
 	if version != v.Run.Fleet.Oldest && v.retraction(version) != nil {
-		return nil, nil // declared already
+		return nil, nil
 	}
 	if err := v.checkRetractable(version); err != nil {
 		return nil, err
@@ -267,8 +269,8 @@ func (v *View) MayMigrate() error {
 	version := v.Local.Version
 	run := &v.Run
 
-	// During a rollback, refuse only a migration that would set a new minimum version. The step of ShareIrreversible
-	// shows that, and is not performed.
+	// A version that is being rolled back must not set a new minimum version. ShareIrreversible returns a step only if
+	// the migration would set one. The step is not performed here.
 	rollbackQueued := run.GoesBack() && run.Archive.Version == version
 	rollbackRunning := run.Kind == tracking.KindRollback && run.Status == tracking.Working && run.From == version
 	beingRolledBack := rollbackQueued || rollbackRunning
