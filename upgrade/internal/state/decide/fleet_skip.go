@@ -61,8 +61,8 @@ func (v *View) cannotHold(id string) *tracking.Lack {
 	return nil
 }
 
-// refusedByFleet returns a member that refuses the release or has no space for it, if that is true of most ready,
-// up-to-date fleet members. Otherwise it returns "", and leaves such members to the run's failure limit.
+// refusedByFleet checks whether most of a fleet's ready, up-to-date members refuse the release or have no space for it.
+// If so, it returns one of them. Otherwise it returns "".
 func (v *View) refusedByFleet() string {
 	if !v.Fleet {
 		return ""
@@ -82,13 +82,13 @@ func (v *View) refusedByFleet() string {
 	}
 
 	if 2*len(refusing) <= counted {
-		return ""
+		return "" // these members are no majority, so the run's failure limit deals with them
 	}
 	return refusing[0]
 }
 
-// ExcuseMembers downgrades the failed checks of fleet members that an upgrade with settings would skip to warnings, and
-// adds a check that names each such member.
+// ExcuseMembers adjusts checks for the fleet members that an upgrade with settings would skip. It turns their failed
+// checks into warnings, and adds a check that names each such member.
 func (v *View) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []api.Check {
 	if !v.Fleet {
 		return checks
@@ -106,7 +106,7 @@ func (v *View) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []ap
 			continue
 		}
 
-		// A member that is ready and up to date is excused only within MaxFailures.
+		// A ready, up-to-date member counts as a failure. Its check remains a blocker if there are too many failures.
 		member := check.Member
 		countsAsFailure := !excuses.unready[member] && !v.BehindTarget(member)
 		if countsAsFailure && excuses.failures > settings.MaxFailures {
@@ -286,11 +286,12 @@ func (v *View) skipReason(member cluster.Member) string {
 		return "is stranded on " + v.runningVersion(id)
 	}
 
-	// A member that has run its checks needs only to be ready. Any other failed check counts toward MaxFailures.
 	if checked := v.checkResult(id); checked != nil {
+		// The member is skipped if it is not ready now, or has failed the check of its readiness.
 		if v.unready(id) || checked.Check == checkReady {
 			return "is not ready"
 		}
+		// The member has passed its checks, or has failed one that counts toward MaxFailures.
 		return ""
 	}
 

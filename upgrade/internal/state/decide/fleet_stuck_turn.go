@@ -162,13 +162,13 @@ func (v *View) estimatedAbsence(id string) time.Duration {
 	return absentFor
 }
 
-// endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. The rollback
-// continues without one such member.
+// endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. That may be a
+// rollback run, or an upgrade that goes back.
 func (v *View) endLostTurn(turn tracking.Turn) Step {
 	wave := v.wave()
 
-	// wave.Lost is the first member that vanished. Unless it serves again, a second loss counts as a failure, because
-	// the rollback target may be crashing the members.
+	// wave.Lost names a member that vanished earlier. If that one still does not serve, this second loss fails the
+	// turn, because the rollback target may be crashing the members.
 	if wave.Lost != "" && wave.Lost != turn.Member {
 		first, listed := v.MemberOf(wave.Lost)
 		if !listed || !v.serves(first) {
@@ -178,6 +178,7 @@ func (v *View) endLostTurn(turn tracking.Turn) Step {
 		}
 	}
 
+	// The rollback continues without this member. Only a rollback run remembers the loss.
 	step := v.dropTurn(turn.Member, "member.abandoned",
 		"stopped sending heartbeats after its restart; no longer waited for")
 	if v.Run.Kind == tracking.KindRollback {

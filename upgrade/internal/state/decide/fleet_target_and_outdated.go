@@ -112,7 +112,7 @@ func withPast(past []string, version string) []string {
 // setTarget makes the release of the finished run the fleet's target version, and updates the rollback target. It edits
 // run, a draft, and reads the state before that edit from v.
 func (v *View) setTarget(run *tracking.Run) {
-	// Store the list of rejected versions. Some of them are only derived from fleet fields, which are reset here.
+	// Rejected derives some versions from fleet fields. Store its result, so that resetting those fields loses none.
 	run.Rejected = v.Rejected()
 	fleet := &run.Fleet
 	fleet.Undone = ""
@@ -155,13 +155,15 @@ func (v *View) setTargetAfterUpgrade(run *tracking.Run) {
 // which has replaced oldTarget. It returns the zero Archive if there is none.
 func (v *View) rollbackArchiveAfterUpgrade(run *tracking.Run, oldTarget tracking.Archive) tracking.Archive {
 	release := run.Archive.Version
-	ranOnMembers := v.ranBefore(release)
-	ranOtherVersion := ranOnMembers != "" && ranOnMembers != release && ranOnMembers != oldTarget.Version
-	if ranOtherVersion {
+	ranEarlier := v.ranBefore(release)
+
+	// The members may have run a third version, which is neither the release nor the old target.
+	isThirdVersion := ranEarlier != "" && ranEarlier != release && ranEarlier != oldTarget.Version
+	if isThirdVersion {
 		// A rollback returns to what the members ran, even if the fleet has no archive of that version.
-		archive := ArchiveOf(&v.Run, ranOnMembers)
+		archive := ArchiveOf(&v.Run, ranEarlier)
 		archive.Product = run.Archive.Product
-		archive.Version = ranOnMembers
+		archive.Version = ranEarlier
 		return archive
 	}
 
@@ -183,7 +185,7 @@ func setTargetAfterRollback(run *tracking.Run) {
 	fleet := &run.Fleet
 	restored := run.Archive.Version
 
-	// The target stays if the rollback undid an upgrade that had stopped halfway.
+	// The restored version becomes the target. It is the target already if the undone upgrade had stopped halfway.
 	if restored != fleet.Target.Version {
 		// Prefer a stored archive, because the record of a rollback names none.
 		switch restored {
@@ -197,6 +199,7 @@ func setTargetAfterRollback(run *tracking.Run) {
 		fleet.Before = tracking.Archive{}
 	}
 
+	// The rollback has left run.From. That version counts as undone only if it is not the target as well.
 	if run.From != fleet.Target.Version {
 		fleet.Undone = run.From
 	}

@@ -58,6 +58,7 @@ func (v *View) grantInFleet() Step {
 		case v.skipReason(member) != "":
 			skipped = append(skipped, id)
 		case checked == nil && v.delaysFirstTurn(id):
+			// The run's first turn waits a limited time for this member's checks.
 			waited := max(v.Local.WaitedFor[id], v.Local.CoordinatedFor)
 			return Step{Wait: v.fleetSkipTimeout() - waited}
 		case checked == nil:
@@ -139,7 +140,7 @@ func (v View) LeaveFleet() Step {
 		return Step{}
 	}
 	if turn.State == tracking.TurnFailed || v.Run.Status != tracking.Working {
-		return Step{}
+		return Step{} // the turn or the run has stopped already
 	}
 
 	// Do not take away a failure that only this member knows of.
@@ -147,6 +148,8 @@ func (v View) LeaveFleet() Step {
 		return step
 	}
 
+	// The platform may be stopping this member because its new binary is unhealthy. The turn then fails, so that the
+	// release does not spread.
 	if trouble := v.lastingTroubleOnTrial(*turn); trouble != "" {
 		text := fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, trouble)
 		return v.FailTurn(*turn, reasons.Vanished, text)
@@ -207,9 +210,11 @@ func (v View) nextInFleet(next func() Step) Step {
 		}
 	}
 
+	// Forbid a local rollback if the previous binary cannot read the shared data.
 	if v.onlyFallbackIsTooOld() {
 		return Step{Do: ActForbidRollback}
 	}
+	// Allow it again once an operator has retracted that restriction.
 	if v.rollbackBanRetracted() {
 		return Step{Do: ActAllowRollback}
 	}

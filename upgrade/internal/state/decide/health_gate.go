@@ -12,7 +12,7 @@ import (
 // Until then, it records what the turn waits for. It fails the turn if the member runs the wrong binary.
 func (v *View) healthGate(turn tracking.Turn) Step {
 	if !v.hasRejoinReport(turn) {
-		return Step{Wait: v.nextTurnDeadline()}
+		return Step{Wait: v.nextTurnDeadline()} // the new process has not reported its health yet
 	}
 
 	id := turn.Member
@@ -26,6 +26,7 @@ func (v *View) healthGate(turn tracking.Turn) Step {
 		})
 	}
 
+	// The report must come from a new process that runs the binary of this turn.
 	rejoin := v.Reports[id].Rejoin
 	if rejoin.Boot == turn.OldBoot || rejoin.Program != turn.Digest {
 		text := id + " restarted, but is not running the binary that this run installs"
@@ -66,8 +67,8 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tr
 		return analysisWait(turn, rejoin)
 	}
 
-	// The member reports Soaking until it has been healthy for MinHealthy by its own clock. It may be stuck if it still
-	// does so long after the coordinator's clock has reached that time.
+	// The member reports Soaking until it has been healthy for MinHealthy by its own clock. The coordinator measures
+	// healthyFor. If that is far past MinHealthy, a member that still reports Soaking may be stuck.
 	if rejoin.Soaking && !v.Fleet && healthyFor >= minHealthy+reportOverdue {
 		return unconfirmedWait(id, "has not reported the end of its trial, and may be stuck")
 	}

@@ -180,20 +180,23 @@ func (v *View) tooFewWithout(gate, member string, servers, required int) *tracki
 }
 
 // quorumWithOtherTurns returns a wait reason if member is a voter that cannot restart alongside the other active turns,
-// and otherwise nil. The ordinary quorum check (quorumWithout) misses this case, because it sees the members of those
-// turns as healthy, and caps MinAvailable at a majority.
+// and otherwise nil.
+//
+// The ordinary quorum check (quorumWithout) is not enough here. It sees the members of those turns as healthy, and it
+// caps MinAvailable at a majority.
 func (v *View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 	entry, _ := v.MemberOf(member)
 	if v.Fleet || !entry.Voter || len(v.competingTurns(gate, member)) == 0 {
 		return nil
 	}
 
-	// Voters that need no quorum may restart together, as long as their configured minimum holds.
+	// MinAvailable is set only if the voters need no quorum. They may then restart together while that many serve.
 	if entry.MinAvailable > 0 {
 		voters, _ := v.Voters()
 		return v.tooFewWithout(gate, member, voters, entry.MinAvailable)
 	}
 
+	// Voters that need a quorum restart one at a time.
 	rival := v.competingVoter(member)
 	if rival == "" {
 		return nil
@@ -233,10 +236,10 @@ func (v *View) tooManyDown(gate, member string) *tracking.Waiting {
 	maxDown := rollout.MaxDown(v.rollout(), len(v.Members))
 	down, named := v.othersDown(gate, member)
 	if down < maxDown {
-		return nil
+		return nil // the limit leaves room for member
 	}
 
-	// A rollback does not wait for every unreachable member.
+	// The limit is reached, but a rollback leaves some unreachable members out of the count.
 	if down-v.exemptFromMaxDown() < maxDown {
 		return nil
 	}

@@ -127,6 +127,8 @@ func (v *View) provedHealthy() bool {
 	hadClients := false
 	for _, id := range v.participantIDs() {
 		report := v.Reports[id]
+
+		// A member reports its current boot ID in Observed while its binary is on trial or observed.
 		stillObserved := report.Observed == report.Boot
 		if stillObserved || !v.Healthy(id) || v.runningVersion(id) != release {
 			return false

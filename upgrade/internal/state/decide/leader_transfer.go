@@ -41,10 +41,9 @@ func (v *View) transferLeadership(turn tracking.Turn) Step {
 	// If this is the last voter with the old binary, the transfer also begins the successor's trial as the leader.
 	beginsTrial := v.AwaitsLeader(turn)
 
-	// Such a transfer is not requested if the trial is over or impossible, or if the coordinator has something else to
-	// record first.
+	// The trial needs no successor if it is over or impossible, or while the coordinator has something else to record.
 	if beginsTrial && !v.needsSuccessor(turn) {
-		return Step{} // Coordinate records what the turn waits for, ends that wait, or holds the run
+		return Step{} // Coordinate takes the next step
 	}
 
 	candidates := v.successors(turn.Member)

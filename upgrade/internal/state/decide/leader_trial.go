@@ -62,7 +62,7 @@ func (v *View) isLastVoter(member string) bool {
 			continue
 		}
 
-		// Each other voter must be upgraded, and support the trial as the leader (Watch), which runs on one of them.
+		// Each other voter must be upgraded. The trial as the leader may run on any of them, so each must support it.
 		if !v.Finished(id) || !v.Supports(id, features.Watch) {
 			return false
 		}
@@ -163,24 +163,25 @@ func (v *View) judgeLeader(turn tracking.Turn) (step Step, handled bool) {
 		return Step{}, false
 	}
 
-	// The snapshot trial comes second: it has begun already (Snapshot is set), or begins now if the run has no leader's
-	// trial.
+	// The trial as the leader is over once the snapshot trial has begun.
 	if turn.Snapshot != "" {
 		return v.judgeSnapshot(turn), true
 	}
+
+	// A run without a trial as the leader goes straight to the snapshot trial.
 	if !HasLeaderTrial(&v.Run) {
 		return v.beginSnapshotTrial(v.Draft(), turn), true
 	}
 
-	// The local member is the coordinator, and thus the leader. If it is also the last voter, it has yet to transfer
-	// leadership, unless leadership keeps returning to it.
+	// The local member is the coordinator, and thus the leader. It may be the last voter itself.
 	if turn.Member == v.Self {
 		if v.keepsReturning(turn) {
-			return v.judgeReturns(turn), true
+			return v.judgeReturns(turn), true // leadership does not stay with an upgraded member
 		}
-		return Step{}, false
+		return Step{}, false // this member has yet to transfer leadership
 	}
 
+	// The last voter is a follower, so the trial as the leader is the local member's.
 	return v.judgeOwnLeaderTrial(turn), true
 }
 

@@ -107,17 +107,20 @@ func (v *View) failedLeader() string {
 func (v *View) undoFailedLeader(run *tracking.Run) string {
 	leader := v.failedLeader()
 	if leader == "" || run.Wish == tracking.Cancel {
-		return ""
+		return "" // the run ends for another cause
 	}
 
+	// Store the evidence if it was the analysis that failed the leader.
 	if result := v.analysisOf(leader); result != nil && result.Verdict == tracking.VerdictFailed {
 		run.Analysis = run.Analyzed()
 		run.Analysis.Evidence = withoutSeries(result)
 	}
 
+	// A rollback needs a target, and must be possible on every member.
 	blocker := v.rollbackBlocker()
 	target := v.versionBeforeRun()
 	if blocker != "" || target == "" {
+		// Prefer a reason that applies to the whole run (RollbackBar) to one that names a member.
 		why := cmp.Or(RollbackBar(run), blocker, "no earlier version ran on all members")
 		return "; it is not rolled back: " + why
 	}

@@ -56,7 +56,8 @@ func (v View) memberStep() Step {
 		return Step{}
 	}
 	if v.Local.Escaped && RollbackBar(&v.Run) == "" {
-		// The old binary cannot apply a log entry that the new one has applied, so a rollback would crash again.
+		// This member has escaped to the new binary, because the old one crashes on a log entry. A rollback would
+		// crash again, so record in the run that none may happen automatically.
 		return v.upgradeAtOnce(v.Self, v.Self+" crashes on a log entry with "+v.Run.From)
 	}
 	if hasTurn {
@@ -112,7 +113,7 @@ func (v *View) stepWithoutTurn() Step {
 // needsRelease reports whether the local member, whose turn may be nil, still has to fetch or verify the release.
 func (v *View) needsRelease(turn *tracking.Turn) bool {
 	if v.Run.Kind == tracking.KindRollback && !v.Local.NeedsRollbackArchive {
-		return false
+		return false // this member can roll back without an archive
 	}
 	if v.Local.VerifiedSums == WithArchive(v.Run).Archive.Sums {
 		return false // it has the release
@@ -123,7 +124,7 @@ func (v *View) needsRelease(turn *tracking.Turn) bool {
 
 	if turn == nil {
 		refused := v.Local.FetchFailure != nil && v.Local.FetchFailure.Refused
-		return !refused
+		return !refused // a member does not fetch a release again that it has refused
 	}
 	switch turn.State {
 	case tracking.Rejoining, tracking.Accepted, tracking.TurnFailed:
@@ -185,14 +186,15 @@ const LineCut = "member.cut"
 // cannot be rolled back, was replaced manually, or could not be restarted. Otherwise it returns the zero Step.
 func (v *View) reportOwnFailure(turn tracking.Turn) Step {
 	if turn.State == tracking.TurnFailed {
-		return Step{}
+		return Step{} // the failure is recorded already
 	}
 
 	if v.rolledBackOnlyInFirstTurn(turn) {
-		return Step{}
+		return Step{} // this is the member's second turn, which the earlier rollback must not fail
 	}
 
-	// With the new binary running, the only such failure is a rollback that is due but impossible.
+	// With the new binary running, the only such failure is a rollback that is due but impossible. It counts only until
+	// the turn is accepted.
 	runsTarget := turn.Digest == v.Local.Digest
 	if runsTarget {
 		if v.Local.CannotRollBack != "" && turn.State != tracking.Accepted {

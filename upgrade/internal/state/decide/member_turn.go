@@ -35,7 +35,8 @@ func (v *View) advanceTurn(turn tracking.Turn) Step {
 		return v.reportRejoining(turn)
 	}
 
-	// A busy application can postpone the turn until the restart is permitted.
+	// A busy application can postpone a turn that has no permission to restart yet. The process must still be the one
+	// that claimed the turn, and the run must not be cancelled.
 	mayPostpone := beforePermission && turn.OldBoot == v.Boot && v.Run.Wish != tracking.Cancel
 	if mayPostpone && v.Local.Busy.Reason != "" {
 		return v.postponeTurn(turn)
@@ -114,7 +115,8 @@ func (v *View) claimedStep(turn tracking.Turn) Step {
 // undoes the drain whenever the restart is delayed.
 func (v *View) preparedStep(turn tracking.Turn) Step {
 	if v.Local.MayCrashAgain {
-		// The old binary has crashed in Apply, and has not caught up since. Preparing again would forget those crashes.
+		// The old binary has crashed in Apply, and has not caught up since. A retry of the turn would prepare the new
+		// binary again and forget those crashes, so the member waits.
 		return Step{Wait: time.Second}
 	}
 	if turn.OldBoot != v.Boot {
@@ -139,11 +141,13 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 		return Step{Do: ActUndrain, Wait: retryIn}
 	}
 
+	// This member has given up leadership, and waits until a new coordinator has taken over.
 	if v.awaitsNextCoordinator() {
 		return Step{Wait: v.pollInterval()}
 	}
 
-	// The last voter restarts only after the new binary has passed its trial as the leader.
+	// As a follower, the last voter waits until the new binary has passed its trial as the leader. A member that still
+	// leads at this point cannot transfer leadership, so it goes on.
 	if v.AwaitsLeader(turn) && !v.Leads() {
 		return v.serveWhileDelayed()
 	}
