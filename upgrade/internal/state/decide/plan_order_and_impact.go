@@ -39,7 +39,7 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 }
 
 // OrderReason explains the position of m in the turn order, for the plan. If withQuorum is set, the explanation for a
-// voter includes the quorum figures.
+// voter includes the quorum figures. Counting them scans all members, so callers do not set it for every member.
 func (v *View) OrderReason(m cluster.Member, withQuorum, cannotTransfer bool) string {
 	switch {
 	case v.Standalone():
@@ -54,7 +54,7 @@ func (v *View) OrderReason(m cluster.Member, withQuorum, cannotTransfer bool) st
 		return "not leading"
 	}
 
-	// Counting the voters scans all members, which is why callers do not ask for the figures of every member.
+	// m is a voter that does not lead. The figures are shown only if a voter can be spared.
 	voters, needed := v.Voters()
 	if voters <= needed {
 		return "not leading"

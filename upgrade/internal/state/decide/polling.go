@@ -55,18 +55,19 @@ func (v *View) isIdle(step Step) bool {
 		}
 	}
 
-	reported := v.Reports[v.Self].Boot == v.Boot
+	reported := v.Reports[v.Self].Boot == v.Boot // this process has written its report
 	if v.Run.Status != tracking.Working {
-		// Without a run in progress, only catching up causes many changes: each late member writes the run twice.
-		othersCatchUp := len(v.Run.Fleet.CatchingUp) > 0 && v.CatchUpKind() == ""
-		return othersCatchUp && reported
+		// Without a run in progress, idling pays off only while late members catch up: each writes the run twice.
+		// A member that has to catch up itself is not idle.
+		onlyOthersCatchUp := len(v.Run.Fleet.CatchingUp) > 0 && v.CatchUpKind() == ""
+		return onlyOthersCatchUp && reported
 	}
 
 	if v.Run.Turn(v.Self) != nil {
-		return false
+		return false // the member follows the changes during its own turn
 	}
 	if v.Fleet && reported {
-		return true
+		return true // a fleet's member has reported, and the leader notifies it of its grant
 	}
 	// A member is idle once it has run its checks and waits for its grant, or has had its turn.
 	return v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil

@@ -108,14 +108,15 @@ func (v *View) anyPeer(ok func(api.PeerReport) bool) bool {
 // explicitTargets returns the versions that are rollback targets only if an operator names them. usual is the default
 // target, or "".
 func (v *View) explicitTargets(usual string) (all []string) {
+	// An alarm has stopped a rollback. The operator may undo it, by naming the version that it was leaving.
 	if v.HeldRollback() {
-		return []string{v.Run.From} // an alarm has stopped the rollback, so the operator may undo it
+		return []string{v.Run.From}
 	}
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
-		return nil
+		return nil // an active or queued run determines the target, and a commit rules out any rollback
 	}
 
-	// Collect the kept versions that may be named. If a fleet cannot obtain the default target, all of them may be.
+	// Collect the versions that the members keep. If a fleet cannot obtain the default target, any of them qualifies.
 	usualUnobtainable := v.Fleet && usual != "" && !v.anyHas(usual)
 	for _, id := range v.reportingIDs() {
 		for _, version := range v.versionsOn(id) {
@@ -126,7 +127,7 @@ func (v *View) explicitTargets(usual string) (all []string) {
 				continue // it is listed already, or an operator has retracted its migration
 			}
 
-			// isTargetByName accepts a rejected version, the last good one, and one that came with machine images.
+			// Normally, only a rejected version, the last good one, or one that came with machine images qualifies.
 			if usualUnobtainable || v.isTargetByName(version, usual) {
 				all = append(all, version)
 			}

@@ -28,10 +28,11 @@ import (
 func (v *View) nextInRestart() Step {
 	restart := v.Run.Restart
 	if _, isMember := v.MemberOf(v.Self); !isMember {
-		return Step{Wait: slotPoll}
+		return Step{Wait: slotPoll} // only members take part in a restart
 	}
 
-	// Cancel an overtaken restart, unless it is a drain whose member (the holder) is already permitted to stop.
+	// A run or a halt of the fleet overtakes the restart, and cancels it. A drain stays if it has a holder: a member
+	// that is already permitted to stop.
 	if v.restartIsOvertaken() && restart.Wish != tracking.Cancel && v.Holder() == "" {
 		return v.CancelRestart("a run, or a halt of the fleet")
 	}
@@ -51,6 +52,7 @@ func (v *View) nextInRestart() Step {
 		return ownStep
 	}
 
+	// The member has nothing to do for a turn of its own, so it coordinates.
 	step := v.coordinateRestart()
 	step.Wait = Soonest(ownStep.Wait, v.healthPollInterval())
 	if v.Fleet && v.Leads() && v.Holder() == "" {

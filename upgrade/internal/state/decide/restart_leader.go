@@ -191,6 +191,7 @@ func (v *View) grantRestart() Step {
 	}
 
 	if len(restart.Pending) == 0 {
+		// No member is pending any more. If the operator has named members, each of them must have had its turn.
 		if restart.Done < len(restart.Named) {
 			return v.endRestart(reasons.NoSuchMember, "a named member has left before its turn",
 				"check the status, and restart that member if it returns")
@@ -216,7 +217,7 @@ func (v *View) grantRestart() Step {
 		refusal.Do = "fix the members that are down or not ready, and the restart continues; or cancel it"
 		return v.restartWaits(refusal)
 	}
-	if next == "" {
+	if next == "" { // no pending member is able to take a turn
 		return v.awaitUnableMembers()
 	}
 	return v.editRestart(func(r *tracking.Restart) {
@@ -315,7 +316,7 @@ func (v *View) restartTimedOut() Step {
 	restart := v.Run.Restart
 	elapsed := formatDuration(v.Local.Restart.Elapsed)
 	if restart.Drain {
-		// A caller that is still waiting asks again.
+		// The drain is withdrawn rather than failed, so a command that still waits for it can ask again.
 		return v.WithdrawDrain("it made no progress for " + elapsed + waitSuffix(restart.Waiting))
 	}
 	if !Permitted(restart.Turn) {

@@ -83,11 +83,13 @@ func (v *View) ownRestart(turn tracking.Turn) Step {
 	restart := v.Run.Restart
 	local := &v.Local.Restart
 
-	// First record what only this member knows: that a rollback is forbidden, or that its turn has failed.
+	// Only this member knows that a rollback is forbidden, so it records that first.
 	if local.NoWayBack != "" && local.NoWayBack != restart.NoWayBack {
 		return v.editRestart(func(r *tracking.Restart) { r.NoWayBack = local.NoWayBack })
 	}
-	if failure := local.Failure; failure != nil && v.Holder() == "" { // a drain's reservation outlasts a failure
+
+	// A failed turn ends the restart. A drain whose member is permitted to stop must stay, to keep its reservation.
+	if failure := local.Failure; failure != nil && v.Holder() == "" {
 		return v.endRestart(failure.Reason, failure.Message, failure.Do)
 	}
 
@@ -111,6 +113,7 @@ func (v *View) ownRestart(turn tracking.Turn) Step {
 		return Step{Do: ActRestart}
 	}
 
+	// This is the old process, and it has withdrawn the request that the leader permitted.
 	return v.handleLapsedRestartPermission(turn)
 }
 
@@ -272,7 +275,10 @@ func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *tracking.Run 
 // afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn, and marks the
 // turn as accepted once it has stayed ready.
 func (v *View) afterRestart(turn tracking.Turn) Step {
+	// mayFail is false in a drain, because a failed drain would lose its reservation.
 	mayFail := v.newProcessMayFailRestart()
+
+	// The new process must run the binary that the turn has recorded, or else its fleet's target version.
 	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
 	if mayFail && turn.Digest != v.Local.Digest && !runsFleetTarget {
 		cause := v.Self + " started another binary, of version " + v.Local.Version
@@ -327,8 +333,8 @@ func (v *View) awaitReadyAfterRestart(turn tracking.Turn) Step {
 		})
 	}
 
-	// A cancelled restart waits only briefly for this process to become ready, and this process then ends it. An old
-	// process on standby does that instead, once it has taken over.
+	// The restart is cancelled and this process is still not ready, so this process ends the restart. If an old process
+	// is on standby, that one takes over and ends the restart instead.
 	if v.GivesUpRestart() && !local.Standby {
 		return v.endRestart(reasons.Cancelled, local.Obstacle.Message, fixSettings(v.Self))
 	}

@@ -24,6 +24,7 @@ func (v *View) KnownObstacle(id, to string, includeChecks bool) *api.Refusal {
 		}
 	}
 
+	// The member needs the target's binary, either kept or downloaded. That is known only once it has reported.
 	if running != "" && !slices.Contains(v.versionsOn(id), to) && !v.mayFetch(id, to) {
 		return &api.Refusal{
 			Kind:    api.NotReady,
@@ -55,7 +56,7 @@ func MissingTargetRemedy(id, to string) string {
 }
 
 // CheckRollbackExclusions returns a refusal if a rollback cannot start. refusals has one entry for each member that is
-// unable to roll back. A reachable member may be excluded only if it is unable to, and still counts toward the quorum.
+// unable to roll back. Such a member may be excluded even if it is reachable. It then still counts toward the quorum.
 func (v *View) CheckRollbackExclusions(refusals []*api.Refusal, excludedByOperator []string) error {
 	// A fleet also excludes, automatically, the members that lack the target.
 	excluded := excludedByOperator
@@ -100,12 +101,12 @@ func (v *View) unjustifiedExclusions(excluded, unable []string) []string {
 	return slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
 }
 
-// refuseBlockedRollback merges several refusals into one. Each entry of blocking is that of a member that cannot roll
-// back, and is not listed in excluded. anyRollsBack means that some other member can roll back.
+// refuseBlockedRollback merges the refusals in blocking into one. They come from the members that cannot roll back and
+// are not excluded. anyRollsBack means that some other member can roll back.
 func refuseBlockedRollback(blocking []*api.Refusal, excluded []string, anyRollsBack bool) *api.Refusal {
 	first := blocking[0]
 	if !LacksTarget(first.Reason) {
-		return first
+		return first // only refusals for a missing target binary are merged
 	}
 
 	// The first member lacks the target. Name all such members, and offer to exclude them if any member is left.

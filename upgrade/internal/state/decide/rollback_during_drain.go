@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// MakeWayForRollback returns the run in which the rolling restart is cancelled, or the drain withdrawn, for a rollback
-// that by has requested. The result is nil if nothing changes.
+// MakeWayForRollback returns the run after a rolling restart or a drain has made way for a rollback, or nil if nothing
+// changes. by is who has requested the rollback.
 func (v *View) MakeWayForRollback(by string) *tracking.Run {
 	restart := v.Run.Restart
 	if !restart.InProgress() {
@@ -31,21 +31,24 @@ func (v *View) MakeWayForRollback(by string) *tracking.Run {
 		step = v.editRestart(func(*tracking.Restart) {})
 	}
 
-	// The rollback goes before the next drain.
+	// Only a drain gets this mark. It makes the next drain wait, so that the rollback can start first.
 	step.Run.Restart.RollbackWaits = restart.Drain
 	return &step.Run
 }
 
-// LeaveOutHolder adjusts the view and the rollback request launch for a drained member that is permitted to stop (the
-// holder). That member counts as down, and takes no part. The error names it if the others cannot roll back without it.
+// LeaveOutHolder returns the view and the launch for a rollback without the holder: a drained member that is permitted
+// to stop. It returns a refusal if the other members cannot roll back without the holder.
 func (v View) LeaveOutHolder(launch Launch) (View, Launch, error) {
 	holder := v.Holder()
 	if _, listed := v.MemberOf(holder); !listed {
-		return v, launch, nil
+		return v, launch, nil // there is no holder, or it has left the cluster
 	}
 
+	// The holder may stop at any time, so it counts as down.
 	v = v.WithDown(holder)
-	if !v.Fleet { // a fleet skips a member that is down, and that member catches up later
+
+	// A cluster must also exclude the holder. A fleet skips a member that is down, and lets it catch up later.
+	if !v.Fleet {
 		launch.Forget = Union(launch.Forget, []string{holder})
 	}
 

@@ -141,11 +141,12 @@ func (v *View) cancelledBeforeAnyChange() bool {
 		return false
 	}
 
-	// Back.To, the target of the queued rollback, is the version that every unchanged member still runs.
+	// If the run installs another build of the rollback's target version, the reports cannot show who has changed.
 	if run.Back.To == run.Archive.Version {
-		return false // the reported versions cannot tell two builds of one version apart
+		return false
 	}
 
+	// An unchanged member still reports the rollback's target version.
 	for _, m := range v.Participants() {
 		id := string(m.ID)
 		if v.Reports[id].Version != run.Back.To {

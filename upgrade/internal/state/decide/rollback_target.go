@@ -21,32 +21,33 @@ import (
 //   - A finished rollback is not repeated, since a second request may only mean that the reply was lost. If it undid a
 //     release that stopped halfway, the version before is still kept, and an operator can name it.
 
-// LeadsForward reports whether a rollback to version to would actually move forward: to the release that the recorded
-// rollback undid, or to one that is newer than the members run.
+// LeadsForward reports whether a rollback to version to would actually move forward. It does if it restores the release
+// that the recorded rollback undid, or one that is newer than the members run.
 func (v *View) LeadsForward(to string) bool {
 	run := &v.Run
 	isRollback := run.Kind == tracking.KindRollback
 	if to == "" || run.GoesBack() || run.Status == tracking.Working {
-		return false
+		return false // there is no target, or a queued or active run determines it
 	}
 	if isRollback && to == run.Archive.Version {
 		return false // it continues the recorded rollback
 	}
 
 	if v.repeatsLostRollback(to) {
-		return false
+		return false // the fleet's database has lost a rollback to this version, and this one repeats it
 	}
 
-	// Returning to the version before the recorded run reverses that run's direction, whatever the version numbers are.
+	// run.From is the version that the recorded run replaced. A return to it undoes that run.
 	if to == run.From {
 		if isRollback {
-			return true // it undoes a rollback
+			return true // undoing a rollback moves forward
 		}
 		if !run.Started.IsZero() && v.AnyRuns(v.RunVersion()) {
-			return false // it undoes an upgrade
+			return false // undoing an upgrade that some member runs moves back
 		}
 	}
 
+	// The record does not show the direction, so the version numbers decide.
 	return v.isNewerThanRunning(to)
 }
 
@@ -111,6 +112,7 @@ func (v *View) RollbackPlan() api.StatusRollback {
 		}
 	}
 
+	// The plan drops a target that is only left over from an unfinished release, if some members cannot return to it.
 	if v.isUnusableLeftover(&plan) {
 		return api.StatusRollback{Members: []string{}, Cannot: []string{}, ByName: plan.ByName}
 	}
@@ -135,7 +137,7 @@ func (v *View) isUnusableLeftover(plan *api.StatusRollback) bool {
 // takesPartInRollback reports whether a rollback to version to has to replace the binary of member id. rebuilt means
 // that the target is another build of the version that all members run.
 func (v *View) takesPartInRollback(id, to string, rebuilt bool) bool {
-	// An excluded member counts again once the run has ended and the member is healthy.
+	// A member that the run has excluded stays out while that run is in progress, or while the member is unhealthy.
 	if slices.Contains(v.Run.Forgotten, id) {
 		if v.Run.Status == tracking.Working || !v.Healthy(id) {
 			return false
@@ -144,13 +146,13 @@ func (v *View) takesPartInRollback(id, to string, rebuilt bool) bool {
 
 	running := v.runningVersion(id)
 	if running == "" {
-		return false
+		return false // the member has not reported a version
 	}
 	if running != to {
 		return true
 	}
 
-	// The member runs the target version, but possibly the wrong build of it.
+	// The member already runs the target version. It takes part only if it still needs the other build.
 	if !rebuilt {
 		return false
 	}
@@ -203,12 +205,10 @@ func (v *View) irreversible(id string) bool {
 	return report.NoWayBack != "" && report.NoWayBack == report.Boot
 }
 
-// rollbackTarget returns the version that a rollback restores by default, or "" if there is none. The record may come
-// from a backup, so a recorded version counts only while a member runs or keeps it. A fleet is exempt from that rule,
-// because it detects a restored record in another way.
+// rollbackTarget returns the version that a rollback restores by default, or "" if there is none.
 func (v *View) rollbackTarget() string {
 	if v.Committed() {
-		return ""
+		return "" // an operator's commit rules out a rollback
 	}
 
 	// A rollback that is queued, in progress or failed keeps its target.
@@ -227,6 +227,9 @@ func (v *View) rollbackTarget() string {
 	if run.Kind == tracking.KindRollback && run.Status == tracking.Finished {
 		return v.targetAfterFinishedRollback()
 	}
+
+	// Otherwise the history decides. The record may come from a backup, so a version counts only while a member runs or
+	// keeps it. A fleet needs no such rule, because it detects a restored record in another way.
 	return v.targetFromHistoryOrRebuild()
 }
 

@@ -43,14 +43,17 @@ func undoesFinished(r *tracking.Run) bool { return ranLast(r) != "" && ranLast(r
 func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 	previous := &v.Run // the run that the rollback replaces
 
+	// A retry keeps the marks of the earlier attempt. A run has a mark if the field holds the run's own ID.
 	if rollback.RetryOf != "" && rollback.RetryOf == previous.ID {
 		inheritTroubleMarks(rollback, previous)
 	} else if isFailedUpgradeTo(previous, rollback.From) {
 		rollback.Troubled = rollback.ID
 	}
 
-	// An alarm about any release that the rollback leaves counts too.
+	// An alarm about the release that the rollback leaves counts too.
 	v.noteAlarmsOnRelease(rollback, rollback.From, alarms)
+
+	// The rollback may also leave the last release that ran on all members, if rollback.From is a fix for that release.
 	if undoesFinished(rollback) {
 		v.noteAlarmsOnRelease(rollback, ranLast(rollback), alarms)
 	}

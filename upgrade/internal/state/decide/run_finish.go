@@ -94,14 +94,14 @@ func (v *View) describeMissingMembers() string {
 
 // FailRun returns the step that ends the run as failed or cancelled, with a summary of the members' versions and advice
 // for the operator. run is a draft, and member is the member at fault, if any.
-//
-// If a cancelled run fails for another reason, the record keeps that reason, because it shows whether a member may
-// still restart.
 func (v *View) FailRun(run tracking.Run, member, reason, text string) Step {
 	remedy := v.remedyFor(member, reason)
+
+	// A cancelled run can fail for another reason. The record keeps that reason, because it shows whether a member may
+	// still restart. Only the text mentions the cancellation.
 	if run.Wish == tracking.Cancel && reason != reasons.Cancelled {
 		text = "cancelled" + By(run.CancelledBy) + "; " + text
-		remedy = "" // the archive is removed at once
+		remedy = "" // the advice would not apply, because a cancelled run's archive is removed at once
 	}
 
 	// Collect the rest of the message while the draft still has its turns. This also records the other failures in

@@ -13,9 +13,9 @@ import (
 // deferred reports whether a member was rolled back by canary analysis, and was promised a second turn.
 func (v *View) deferred(id string) bool { return slices.Contains(v.Run.Analyzed().Deferred, id) }
 
-// mayDefer reports whether the member of turn, which canary analysis has rolled back, may get a second turn instead of
-// failing the run. before is the number of other failed turns that will be deferred first.
-func (v *View) mayDefer(turn tracking.Turn, before int) bool {
+// mayDefer reports whether the member of turn may get a second turn instead of failing the run. Only a member that
+// canary analysis has rolled back qualifies. deferredFirst counts the other failed turns that are about to be deferred.
+func (v *View) mayDefer(turn tracking.Turn, deferredFirst int) bool {
 	rolledBack := turn.State == tracking.TurnFailed && turn.Reason == reasons.PutBack
 	if !rolledBack || turn.Verdict != tracking.VerdictFailed {
 		return false
@@ -24,7 +24,7 @@ func (v *View) mayDefer(turn tracking.Turn, before int) bool {
 	// A run allows one such member, plus one per hundred members: an unrelated outage that coincides with a restart
 	// looks like a bad release, and large runs occasionally meet one.
 	allowance := min(1+len(v.Members)/limits.SecondTurnOneIn, maxListed)
-	used := len(v.Run.Analyzed().Deferred) + before
+	used := len(v.Run.Analyzed().Deferred) + deferredFirst
 	if used >= allowance {
 		return false
 	}
@@ -33,7 +33,7 @@ func (v *View) mayDefer(turn tracking.Turn, before int) bool {
 		return false // this was its second turn
 	}
 	if v.holdsQuorum(turn.Member) || v.Run.Wish == tracking.Cancel {
-		return false
+		return false // a voter of a quorum gets no second turn, and a cancelled run grants no more turns
 	}
 	return !v.isCanary(v.Run) // a failed canary always aborts the upgrade
 }
