@@ -158,12 +158,12 @@ func (v *View) judgeSnapshot(turn tracking.Turn) Step {
 	}
 
 	// A bad outcome pauses the run once. If an operator resumes it, the trial ends with only a warning.
-	const asLeader = false // this is the snapshot trial, not the leader's
-	if outcome == SnapshotFailed && !v.heldBefore(asLeader) {
-		return v.holdFinally(follower, asLeader, "could not write a snapshot; the member's log has the error")
+	const isLeaderTrial = false // heldBefore and holdFinally serve both kinds of trial
+	if outcome == SnapshotFailed && !v.heldBefore(isLeaderTrial) {
+		return v.holdFinally(follower, isLeaderTrial, "could not write a snapshot; the member's log has the error")
 	}
-	if outcome == SnapshotNewDiffers && !v.heldBefore(asLeader) {
-		return v.holdFinally(follower, asLeader, "found that the upgraded members have different states")
+	if outcome == SnapshotNewDiffers && !v.heldBefore(isLeaderTrial) {
+		return v.holdFinally(follower, isLeaderTrial, "found that the upgraded members have different states")
 	}
 	return v.endSnapshotTrial(turn, outcome)
 }

@@ -190,7 +190,8 @@ func (v *View) memberCondition(m cluster.Member) api.StatusMember {
 		if status.Role == "voter" {
 			status.Role = "member"
 		}
-		// A member that has not tried to catch up yet may have found the obstacle in its checks.
+		// A member on an unexpected version gives no reason for being behind until it has tried to catch up. If its
+		// checks found that it cannot get the rollback target, show that as the reason.
 		if status.Expected != "" && status.Behind == "" && v.lacksTarget(id) {
 			status.Behind = report.Checked.Text
 		}
@@ -254,14 +255,18 @@ func (v *View) showMemberWithoutTurn(status *api.StatusMember, m cluster.Member)
 		return
 	}
 
-	lacks := v.Reports[id].Lacks
+	// The member is still pending.
+	noArchive := v.Reports[id].Lacks
 	beforeStart := run.Status == tracking.Staging || run.Status == tracking.Staged
 	switch {
-	case lacks != nil && lacks.Run == run.ID:
-		setMemberReason(status, lacks.Reason, lacks.Text)
+	case noArchive != nil && noArchive.Run == run.ID:
+		// The member has reported why it does not have this run's release archive.
+		setMemberReason(status, noArchive.Reason, noArchive.Text)
 	case beforeStart && v.FetchesByWave() && !status.Holds:
+		// The member does not need the release before its wave.
 		setMemberReason(status, v.pendingReason(m), "fetches it during the upgrade")
 	case run.Status == tracking.Staged || run.Status == tracking.Working:
+		// The member only waits for its turn.
 		status.Reason = NilIfEmpty(v.pendingReason(m))
 	}
 }
@@ -359,7 +364,8 @@ func (v *View) StatusFleet() *api.StatusFleet {
 		status.Target = fleet.Target.Version
 	}
 
-	retractable := len(v.limitHistory()) > 1
+	// Name the migration that keeps older members out of service, provided that an operator can still retract it.
+	retractable := len(v.limitHistory()) > 1 // only the first entry is permanent
 	if retractable && v.outageAfterMigration() {
 		status.Migration = fleet.Oldest
 	}

@@ -11,7 +11,7 @@ func Actions(r *tracking.Run, keepsPrevious, rollbackChanges bool) []string {
 	actions := []string{}
 	cancelling := r.Wish == tracking.Cancel && r.Status != tracking.None
 	if cancelling || r.GoesBack() {
-		return actions
+		return actions // a cancellation, or the rollback queued behind it, needs no further command
 	}
 
 	paused := r.Wish == tracking.Pause
@@ -36,11 +36,13 @@ func Actions(r *tracking.Run, keepsPrevious, rollbackChanges bool) []string {
 			actions = append(actions, "pause")
 		}
 	case tracking.Failed:
+		// A run that was restored from a backup must not be retried: it may install a release that was rolled back.
 		if r.Reason != reasons.RecordRestored {
 			actions = append(actions, "retry")
 		}
 		mayRollBack = rollbackChanges
 	case tracking.Finished:
+		// No commit is offered after a rollback that found nothing left to undo.
 		undidNothing := r.Kind == tracking.KindRollback && !r.Ended.IsZero() && noTurnGranted(r)
 		mayRollBack = rollbackChanges
 		mayCommit = keepsPrevious && !undidNothing

@@ -36,6 +36,8 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 		return nil
 	}
 
+	// shown.Deferred lists the members that the analysis has rolled back and promised a second turn. The status omits
+	// those for which that turn is no longer ahead.
 	getsNoSecondTurn := func(id string) bool {
 		return v.Run.Status != tracking.Working || v.Finished(id) || v.failure(id) != nil
 	}
@@ -51,12 +53,12 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 // analysisToShow returns the analysis that the status shows, with the current text of its alarm, and the members'
 // verdicts on its release. ok is false if there is no such analysis.
 func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
-	inEffect := v.canaryAlarmInEffect()
+	alarm := v.canaryAlarmInEffect()
 
-	// Show this run's analysis if it has raised that alarm.
+	// Show this run's analysis if it has raised the alarm that is in effect.
 	ofThisRun := v.Run.Analyzed()
-	if ofThisRun.Alarm != "" && VersionOf(ofThisRun) == inEffect.Version {
-		ofThisRun.Alarm = inEffect.Text
+	if ofThisRun.Alarm != "" && VersionOf(ofThisRun) == alarm.Version {
+		ofThisRun.Alarm = alarm.Text
 		return ofThisRun, v.analysisOf, true
 	}
 
@@ -64,9 +66,9 @@ func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
 	// and the web page read only this section of the status, and would otherwise miss the alarm.
 	if v.Run.Status != tracking.Working {
 		for _, ofEarlierRun := range v.Run.Alarms { // Run.Alarms stores whole analyses
-			if VersionOf(ofEarlierRun) == inEffect.Version {
-				ofEarlierRun.Alarm = inEffect.Text
-				return ofEarlierRun, v.verdictsOn(inEffect.Version), true
+			if VersionOf(ofEarlierRun) == alarm.Version {
+				ofEarlierRun.Alarm = alarm.Text
+				return ofEarlierRun, v.verdictsOn(alarm.Version), true
 			}
 		}
 	}
@@ -87,17 +89,17 @@ func (v *View) canaryAlarmInEffect() api.Alarm {
 	return api.Alarm{}
 }
 
-// evidenceToShow returns the one member's result that the status shows for the analysis shown, or nil if there is none.
-func (v *View) evidenceToShow(shown tracking.RunAnalysis, count verdictCount, resultOf verdicts) *tracking.Analysis {
+// evidenceToShow picks one member's result to represent analysis in the status. It returns nil if there is none.
+func (v *View) evidenceToShow(analysis tracking.RunAnalysis, count verdictCount, resultOf verdicts) *tracking.Analysis {
 	// Unless there is an alarm to explain, show the trial that the run is waiting for.
-	if shown.Alarm == "" {
+	if analysis.Alarm == "" {
 		if awaited := v.analysisOfAwaitedTrial(); awaited != nil {
 			return awaited
 		}
 	}
 
 	// If the analysis has stored no result, take the best one that count has found in the members' reports.
-	stored := shown.Evidence
+	stored := analysis.Evidence
 	if stored == nil {
 		return cmp.Or(count.first, count.failed) // a trial may fail after its run was cancelled
 	}
@@ -105,7 +107,7 @@ func (v *View) evidenceToShow(shown tracking.RunAnalysis, count verdictCount, re
 	// Prefer to show a degraded member, unless the stored result explains why the run has failed.
 	explainsFailure := stored.Verdict == tracking.VerdictFailed && v.Run.Status == tracking.Failed
 	if len(count.degraded) > 0 && stored.Verdict != tracking.VerdictDegraded && !explainsFailure {
-		return count.first // a degraded member's result
+		return count.first // whenever a member is degraded, the best result is a degraded one
 	}
 
 	// The member's report has the time series, and may be newer.

@@ -111,9 +111,10 @@ func (v *View) TimeLeft(waves *api.Waves) time.Duration {
 		left += v.Run.Rules.MinHealthy // a lower bound: like a canary's trial, it takes longer under traffic
 	}
 
-	// The active turns were counted in full, so subtract the time that they have spent. Then add the overrun: the time
-	// by which their canary analysis outlasts the rest of a turn.
+	// The active turns were counted in full, so the time that they have spent is subtracted.
 	spent := min(perTurn, v.longestUnfinishedTurn())
+
+	// Their canary analysis may outlast the rest of a normal turn. That overrun is added.
 	overrun := max(0, v.longestAnalysisLeft()-(perTurn-spent))
 	return max(0, left-spent) + overrun
 }

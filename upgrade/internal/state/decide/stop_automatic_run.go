@@ -64,9 +64,12 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 	}
 
 	run := v.Draft()
-	permitted := slices.DeleteFunc(slices.Clone(run.Turns), beforeRestart)
+	permittedToRestart := slices.DeleteFunc(slices.Clone(run.Turns), beforeRestart)
+
+	// A run that has changed no member is cancelled. A failed member counts as changed, and so does a deferred one,
+	// which canary analysis has rolled back.
 	anyFailed := len(v.wave().Failed) > 0 || len(run.Analyzed().Deferred) > 0
-	untouched := len(permitted) == 0 && !anyFailed && v.countUpgraded(v.Members) == 0
+	untouched := len(permittedToRestart) == 0 && !anyFailed && v.countUpgraded(v.Members) == 0
 	if untouched {
 		v.cancelForObjection(&run, why)
 		return &run
@@ -78,7 +81,7 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 			run.Add(v.Now, turn.Member, "member.revoked", "turn revoked: the run is paused")
 		}
 	}
-	run.Turns = permitted
+	run.Turns = permittedToRestart
 
 	v.pauseForObjection(&run, why)
 	return &run

@@ -20,7 +20,7 @@ const maxFailureText = 400
 // handleFailedTurn returns the coordinator's step for a failed turn. It schedules a second turn, tolerates the failure,
 // or fails the run once the other turns have ended. text begins with the member's ID.
 func (v *View) handleFailedTurn(turn tracking.Turn, reason, text string) Step {
-	// An older leader has granted the failed member another turn.
+	// A member with a recorded failure has a turn only if a leader with an older binary has granted it another.
 	if v.failure(turn.Member) != nil {
 		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: it has failed before")
 	}

@@ -79,9 +79,11 @@ func (v *View) LostBinary() *tracking.LastWord {
 	var reason, text string
 	switch {
 	case v.Local.Returned:
+		// The run is a rollback. Its binary kept crashing here, so the member went back to the newer one.
 		reason = reasons.PutBack
 		text = fmt.Sprintf("returned to %s: %s %s", v.Local.Version, result.Version, v.Local.RollbackReason)
 	case v.Local.RollbackReason != "":
+		// The member has rolled the run's binary back locally.
 		reason = reasons.PutBack
 		text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, result.Version, v.Local.RollbackReason)
 	case v.Local.InstalledManually:
@@ -185,9 +187,12 @@ func (v *View) inferLossOfBinary(id string, result *tracking.LastWord) *tracking
 // lateFailure returns a failure of an already accepted member that the run has not recorded yet, or nil if there is
 // none.
 func (v *View) lateFailure() *tracking.Failure {
+	// A cancelled run is ending anyway, and a leader's failure is recorded only once.
 	if v.Run.Wish == tracking.Cancel || v.leaderHasFailed() {
 		return nil
 	}
+
+	// Look for a new failure in the leader's role first, then for a member that has lost its new binary.
 	if failure := v.leaderFailure(); failure != nil {
 		return failure
 	}

@@ -31,7 +31,8 @@ func (v *View) TargetFromHistory() string {
 
 	runByAll := v.sharedVersion(v.reportingIDs()) // "" if the versions are mixed
 
-	// An upgrade that has failed halfway is undone, even if the upgraded members are unreachable now.
+	// An upgrade that has failed halfway is undone, even if the upgraded members are unreachable now. It has failed
+	// halfway if some member runs its release, but not all reporting members do.
 	upgradeFailed := v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed
 	if upgradeFailed && runByAll != v.Run.Archive.Version && v.AnyRuns(v.RunVersion()) {
 		return v.versionBeforeRun()
@@ -139,8 +140,8 @@ func (v *View) historyWith(version string) []string {
 		return history
 	}
 
-	// After a fleet's rollback, the undone release (Run.From) stays the predecessor if the history already has it as
-	// such. This ignores versions that came with machine images.
+	// A fleet's rollback undoes the release Run.From. If the history has that release as the predecessor, keep it, so
+	// that a version from a machine image does not take its place.
 	fleetRollback := v.Fleet && v.Run.Kind == tracking.KindRollback
 	if fleetRollback && v.Run.From == Before(history, version) {
 		return []string{v.Run.From, version}

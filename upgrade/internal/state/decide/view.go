@@ -125,13 +125,16 @@ func (v *View) describeVersion(id string) string {
 		return "?"
 	}
 	if v.reportPredatesRollback(id) {
-		// Prefer the version in the turn, because the member may keep several previous binaries.
+		// The report still names the binary that was rolled back, so show the version before it. The turn has that
+		// version; the report's Previous is only a fallback, because a member may keep several previous binaries.
 		return cmp.Or(v.Run.Turn(id).From, report.Previous, "?")
 	}
 	if !v.Healthy(id) {
 		return report.Version + " (last known; it does not answer)"
 	}
 
+	// A report from before this run may be out of date. If members fetch the release by wave, that goes unremarked:
+	// they have nothing to report about the run until their wave is near.
 	reportedInRun := report.HoldsFor == v.Run.ID || v.TurnResult(id) != nil || v.checkResult(id) != nil
 	if !reportedInRun && !v.FetchesByWave() {
 		return report.Version + " (last known)"

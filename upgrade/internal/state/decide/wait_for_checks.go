@@ -60,6 +60,8 @@ func (v *View) waitForCheck(m cluster.Member) Step {
 		}
 		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed, text)
 	}
+
+	// A healthy member is expected to report by itself, so the operator is told only about an unhealthy one.
 	if v.Healthy(id) {
 		return Step{Wait: left}
 	}

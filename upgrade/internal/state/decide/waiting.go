@@ -23,10 +23,10 @@ func (v *View) waitOf(member string) *tracking.Waiting {
 func (v *View) recordWait(wait *tracking.Waiting) Step {
 	recorded := v.waitReplacedBy(wait)
 	if repeatsWait(recorded, wait) {
-		return Step{Wait: v.nextTurnDeadline()}
+		return Step{Wait: v.nextTurnDeadline()} // there is nothing new to write
 	}
 
-	// The reason is new or has changed, so it needs a start time.
+	// The wait starts now, unless it only updates the recorded one, whose start time then stays.
 	wait.Since = v.Now
 	if continuesWait(recorded, wait) {
 		wait.Since = recorded.Since
@@ -35,7 +35,7 @@ func (v *View) recordWait(wait *tracking.Waiting) Step {
 	run := v.Draft()
 	turn := run.Turn(wait.Member)
 	if turn == nil {
-		run.Waiting = wait
+		run.Waiting = wait // the wait belongs to no turn
 		return writeRun(run)
 	}
 

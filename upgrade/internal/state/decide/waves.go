@@ -144,14 +144,17 @@ func (v *View) grantAmong(due []string, laterCount, doneCount, total int) Step {
 		return step
 	}
 
-	// Limit the concurrent turns, so that none goes beyond a requested pause, and older binaries take turns singly.
 	batch := grantBatch{maxTurns: rollout.MaxInFlight, done: doneCount, all: total}
+
+	// No turn may go beyond the number of members after which the operator wants a pause.
 	if pauseAfter := v.Run.Rules.PauseAfter; pauseAfter > 0 {
 		batch.maxTurns = pauseAfter - v.countUpgraded(v.Participants())
 		if batch.maxTurns <= 0 {
 			return v.pauseAfter(pauseAfter)
 		}
 	}
+
+	// Members go one at a time if a binary does not support waves.
 	if v.InWaves() {
 		batch.whySerial = v.serialReason()
 	}
@@ -170,9 +173,9 @@ func (v *View) grantAmong(due []string, laterCount, doneCount, total int) Step {
 	case step.Do != ActNothing:
 		return step
 	case refusal != nil:
-		return v.waitForAdmission(refusal)
+		return v.waitForAdmission(refusal) // the gate has admitted no candidate
 	case busyWait != nil && len(v.Run.Turns) == 0:
-		return v.recordWait(busyWait)
+		return v.recordWait(busyWait) // only busy members hold up the run
 	}
 	return Step{}
 }
@@ -274,10 +277,11 @@ func (v *View) noteSharedVersion(run *tracking.Run) {
 // beginWave starts the next wave in run if the previous wave has ended. first is the member about to get a turn.
 func (v *View) beginWave(run *tracking.Run, first string, batch grantBatch) {
 	if v.rollout() == (tracking.Rollout{}) || len(run.Turns) > 0 {
-		return
+		return // the run has no waves, or a turn of the current wave is still active
 	}
 
-	// The leader does not join a wave in which others have had their turns, even if that wave has places left.
+	// The current wave goes on while it has places left. Only the leader does not join a wave in which others have had
+	// their turns.
 	wave := v.wave()
 	isLeader := v.isLeader(first)
 	leaderNeedsOwnWave := isLeader && wave.Ended > 0

@@ -77,6 +77,7 @@ func (v *View) forecast(rules tracking.Rules, current tracking.Wave, due []strin
 	result := &api.Waves{Rollout: settings, Current: current.Number}
 
 	concurrency, limitedBy := v.maxConcurrent(rules)
+	// Without Waves, members go one at a time anyway, which needs no note.
 	if whySerial != "" && settings.Waves != "" {
 		concurrency = 1
 		result.Notes = append(result.Notes, "one member at a time: "+whySerial)
@@ -103,6 +104,7 @@ func (v *View) forecast(rules tracking.Rules, current tracking.Wave, due []strin
 	}
 
 	rounds := coming.rounds + remaining.voters + remaining.leaders // each voter and the leader go alone
+	// Each change of zone may split a round of concurrent turns in two.
 	if settings.ByZone && result.AtOnce > 1 {
 		rounds += remaining.zoneChanges()
 	}
@@ -190,9 +192,10 @@ func (v *View) predictWaves(
 		turns := max(0, min(planned-ended, left))
 		prediction.sizes = append(prediction.sizes, ended+turns)
 
-		group := min(turns, remaining.nonVotersAmong(left))
-		prediction.rounds += (group + concurrency - 1) / concurrency // rounded up
-		prediction.largestGroup = max(prediction.largestGroup, group)
+		// Voters go one at a time, so only the wave's other members can share a round of concurrent turns.
+		together := min(turns, remaining.nonVotersAmong(left))
+		prediction.rounds += (together + concurrency - 1) / concurrency // rounded up
+		prediction.largestGroup = max(prediction.largestGroup, together)
 
 		left -= turns
 	}
@@ -205,11 +208,12 @@ func (v *View) maxConcurrent(rules tracking.Rules) (turns int, why string) {
 	downWithoutTurn := func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }
 	down := len(memberIDsWhere(v.Members, downWithoutTurn))
 
-	minAvailable := v.configuredMinAvailable()
+	// A minimum of available servers applies only where there is no quorum, and AllowOutage waives it.
+	mustStayUp := v.configuredMinAvailable()
 	byMinAvailable := math.MaxInt
 	if v.quorumless() && !rules.AllowOutage {
 		voters, _ := v.Voters()
-		byMinAvailable = voters - down - minAvailable
+		byMinAvailable = voters - down - mustStayUp
 	}
 	byMaxDown := rollout.MaxDown(rules.Rollout, len(v.Members)) - down
 
@@ -221,11 +225,11 @@ func (v *View) maxConcurrent(rules tracking.Rules) (turns int, why string) {
 			why += ", and " + humanize.Count(down, "member does", "members do") + " not answer"
 		}
 	case byMinAvailable:
-		why = fmt.Sprintf("%d servers must stay available", minAvailable)
+		why = fmt.Sprintf("%d servers must stay available", mustStayUp)
 	default:
 		why = "a run cannot upgrade more members at once"
 	}
-	return max(1, tightest), why
+	return max(1, tightest), why // the forecast assumes that the run goes on, even if the limits allow no turn now
 }
 
 // configuredMinAvailable returns how many servers must stay available. Outside fleets, the voters carry that setting.

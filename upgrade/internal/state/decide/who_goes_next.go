@@ -166,20 +166,20 @@ func noTurnGranted(r *tracking.Run) bool { return len(r.Turns) == 0 && r.LastMem
 // with the same rank.
 func (v *View) byFitness(due []string) []string {
 	if v.Fleet {
-		return due
+		return due // a fleet has no replicas
 	}
 
 	const first, unchanged, last = -1, 0, 1
 	rank := func(id string) int {
 		standing := v.standing(id)
 		if standing.Stalled {
-			return first // the others wait for it
+			return first // in an upgrade, a stalled member keeps the others from getting their turns
 		}
 		if standing.LeaderFailure != "" && v.Run.ID == LeaderRollback(standing.Run) {
-			return first // its failure has caused the rollback in progress
+			return first // this member's failure as the leader has caused the rollback in progress
 		}
 		if standing.Damaged != "" && v.holdsQuorum(id) {
-			return last // it cannot be compared with the others
+			return last // a damaged voter cannot be compared with the other replicas
 		}
 		return unchanged
 	}

@@ -36,12 +36,14 @@ func Of(facts Facts) State {
 	}
 	left := max(0, length-facts.SinceRun)
 
+	// The bake time lasts for as long as BakeTime is set: that field is 0 once it is over.
 	duringRunOrBakeTime := facts.SinceRun <= 0 || facts.BakeTime != 0
 	if duringRunOrBakeTime {
 		return State{Observed: true, Left: left, CrashesRollBack: true}
 	}
 
-	// An alarm prolongs the period, since only an observed binary can be seen to recover.
+	// The run and any bake time are over. An alarm prolongs the period, since only an observed binary can be seen to
+	// recover.
 	alarmed := facts.Crashing || facts.Alarmed
 	return State{
 		Observed: left > 0 || alarmed,
