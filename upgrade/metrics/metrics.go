@@ -185,6 +185,7 @@ func (m *collector) collectRun(out exporter, run *tracking.Run) {
 		out.setTime(m.started, run.Started)
 		out.setTime(m.ended, run.Ended)
 
+		// Wave.Of names the run that the wave belongs to. An older library version may have kept that of another run.
 		hasWave := run.Wave.Of != "" && run.Wave.Of == run.ID
 		if hasWave {
 			out.set(m.wave, float64(run.Wave.Number))
@@ -237,6 +238,7 @@ func (m *collector) collectAlarms(out exporter, s *upgrade.Snapshot) {
 		raisedByVersion[run.Archive.Version] = false
 	}
 	for _, alarm := range decide.RunAlarms(run) {
+		// An alarm without evidence names no version, and counts for the version of the run.
 		version := cmp.Or(alarm.Version, run.Archive.Version)
 		raisedByVersion[version] = true
 	}

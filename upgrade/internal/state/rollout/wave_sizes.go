@@ -55,6 +55,7 @@ func Validate(r tracking.Rollout) error {
 	if n := strings.Count(r.Waves, ",") + 1; n > maxSizes {
 		return refuse("leave out the last ones: the last size repeats", "waves: %d sizes are more than %d", n, maxSizes)
 	}
+	// Waves is optional. If it is unset, the split yields one empty size, which is no error.
 	for size := range strings.SplitSeq(r.Waves, ",") {
 		if _, ok := parseQuantity(size); !ok && r.Waves != "" {
 			return refuse("write them as in --waves 1,5%,25%", badQuantity, "waves", size)

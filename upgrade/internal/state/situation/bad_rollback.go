@@ -42,20 +42,21 @@ func (p *plan) whileRollbackHeld() {
 	to := p.Run.To
 	p.rollBackTo(from, "undo the rollback, and return to "+from)
 
-	resume := "roll the others back too, if " + to + " is not at fault"
+	resumeText := "roll the others back too, if " + to + " is not at fault"
 	if replicasDiffer(&p.Status) {
-		resume = "roll the others back too, if the state of " + to + " is the right one"
+		resumeText = "roll the others back too, if the state of " + to + " is the right one"
 	}
 	const stopHere = "stop here, to install a fixed release; changes no member"
 
-	// Resuming may cost data, so it is never the first command. rollBackTo may have added none.
+	// Resuming may cost data, so it must not be the first command in the plan.
 	hasCommand := slices.ContainsFunc(p.steps, func(s Step) bool { return len(s.Command) > 0 })
 	if hasCommand {
-		p.add(resume, "resume")
+		p.add(resumeText, "resume")
 		p.add(stopHere, "cancel")
 	} else {
+		// rollBackTo has added no command, so cancel goes first.
 		p.add(stopHere, "cancel")
-		p.add(resume, "resume")
+		p.add(resumeText, "resume")
 	}
 }
 
@@ -96,7 +97,8 @@ func (p *plan) leaveBadTarget() {
 	rollback := status.Run
 	targetHasAlarm := AlarmOn(Alarms(status), rollback.To)
 
-	// Returning to rollback.From is no way out if that version was failing too (Troubled), or a member lacks it.
+	// The origin is the version that the rollback left (From). It is no way out if it was failing too (Troubled), or if
+	// a member lacks it. A fleet reinstalls the binary on such members.
 	originMissing := status.Fleet == nil && !allHave(status, rollback.From)
 	if rollback.Troubled || originMissing {
 		if targetHasAlarm {
@@ -105,7 +107,7 @@ func (p *plan) leaveBadTarget() {
 		return
 	}
 
-	// Otherwise return to it, if the rollback has taken effect.
+	// The origin is usable, so the operator can undo a rollback that has taken effect.
 	targetRuns := status.Versions[rollback.To] > 0
 	fleetRolledBack := status.Fleet != nil && Finished(status)
 	if targetRuns || fleetRolledBack {

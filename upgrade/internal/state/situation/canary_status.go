@@ -41,10 +41,12 @@ func (m *moment) canaryFindings() []Finding {
 	case Held(status):
 		add(Critical, canary.Degraded, "Canary analysis has paused the upgrade", canary.Alarm)
 	case canary.Alarm != "" && len(canary.Degraded) == 0:
+		// No member is degraded at present, so the detail says why the alarm still stands.
 		add(Critical, nil, "Canary analysis raised an alarm", canary.Alarm+"; no member has shown a recovery")
 	case canary.Alarm != "":
 		add(Critical, canary.Degraded, "Canary analysis raised an alarm", canary.Alarm)
 	case AwaitsVerdict(status):
+		// A rollback has finished without an alarm, but one member has only failed its requests so far.
 		add(Warning, []string{evidence.Member}, "The rollback is waiting for a verdict",
 			"On "+evidence.Member+", "+evidence.Version+" "+evidence.Text)
 	case len(canary.Degraded) > 0:

@@ -64,9 +64,11 @@ func exclusionFlags(s *api.Status, without []string) []string {
 // needsOutage reports whether the cluster cannot spare a member for a restart, given the members that are excluded.
 func needsOutage(s *api.Status, excluded []string) bool {
 	if s.Fleet != nil {
+		// A fleet of exactly its minimum size has no member to spare.
 		return len(s.Members) == s.Fleet.MinAvailable
 	}
 	if Single(s) {
+		// A standalone server is always down during its restart, so its upgrade needs no permission for that.
 		return false
 	}
 
@@ -76,7 +78,7 @@ func needsOutage(s *api.Status, excluded []string) bool {
 			continue
 		}
 		voters++
-		// An excluded member still votes while it responds.
+		// A member is unavailable only if it is both silent and excluded. The run waits for the other silent ones.
 		if member.Healthy || !slices.Contains(excluded, member.ID) {
 			available++
 		}

@@ -145,8 +145,8 @@ func (p *plan) whileReserved() {
 		return m.ID == holder && m.NotServing == reasons.Drained
 	})
 
-	// Mention cancel only in a step's text, never as its command. Operators run the suggested command after the manual
-	// steps, and a cancellation after a reboot would let a second member stop.
+	// The steps below mention cancel only in their text. As a step's command, operators would run it after the reboot,
+	// and that would let a second member stop.
 	switch {
 	case waitsForReboot && len(othersDown) > 0:
 		p.add("do not stop " + holder + " meanwhile; if its reboot is called off, return it to service with cancel")

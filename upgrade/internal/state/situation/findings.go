@@ -48,13 +48,16 @@ func (m *moment) findings() []Finding {
 	status := &m.Status
 	var list findingList
 
+	// A restart in progress comes before the run. One that has ended is added at the end.
 	restart := m.RollingRestart
 	if restart.InProgress() {
 		list = append(list, RestartFinding(status))
 	}
+
 	if withdrawn := feedOf(status).Withdrawn; withdrawn != "" {
 		list.add(TopicRelease, Critical, "A withdrawn release is running", withdrawn)
 	}
+	// A halted fleet must be resumed first, so the advice to repeat the rollback waits until then.
 	if version := lostRollback(status); version != "" && !Halted(status) {
 		list.add(TopicRelease, Warning, "The database has lost the rollback of "+version,
 			"No member catches up to "+Target(status)+" until you repeat it")
@@ -74,6 +77,7 @@ func (m *moment) findings() []Finding {
 	}
 	list = append(list, m.feedFindings()...)
 
+	// A run in progress is more recent than a restart that has ended, and hides it.
 	restartEnded := restart != nil && !restart.InProgress()
 	if restartEnded && !Working(status) {
 		list = append(list, RestartFinding(status))
@@ -87,6 +91,7 @@ func (m *moment) runNotices() []Finding {
 	status := &m.Status
 	var list findingList
 
+	// During a run, the finding about the run describes the wait.
 	if m.Waiting != nil && !Working(status) {
 		list.add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", m.Waiting.Message)
 	}
@@ -101,6 +106,7 @@ func (m *moment) runNotices() []Finding {
 		list.add(TopicCut, Warning, "Work was cut", CutText(&cut))
 	}
 
+	// A run may still start with the archive during staging, after staging, and after a failure.
 	archiveAwaitsRun := !Idle(*status) && !Finished(status) && !Working(status)
 	if why := m.whyArchiveUnusable(); why != "" && archiveAwaitsRun {
 		list.add(TopicRelease, Warning, "The archive of "+m.Run.To+" can no longer be installed", why)
@@ -247,7 +253,8 @@ func (m *moment) workingFinding(title string) Finding {
 	status := &m.Status
 
 	if m.Paused != nil {
-		headline := strings.TrimSuffix("Paused by "+m.Paused.By, " by ") // By may be empty
+		// If By is empty, the trimming leaves just "Paused".
+		headline := strings.TrimSuffix("Paused by "+m.Paused.By, " by ")
 		return aboutRun(Warning, headline, "")
 	}
 	if NeedsIntervention(status) {

@@ -67,21 +67,25 @@ func failedForData(s *api.Status) bool {
 	}
 
 	reason := value(s.Run.Reason)
-	var alreadyRestored, unreadable bool
+	var alreadyRestored, dataSuspected bool
 	if s.Run.Message != "" {
 		alreadyRestored = s.Run.RestoreData
-		unreadable = reason == reasons.RestartFailed || reason == reasons.PrepareFailed
+		// Unreadable data is one possible cause of these two failures.
+		dataSuspected = reason == reasons.RestartFailed || reason == reasons.PrepareFailed
 	} else {
 		// An older server sets no Run.Message, so both facts must be read from the text of the final state.
 		finalState := value(s.FinalState)
 		alreadyRestored = strings.Contains(finalState, "that was restored")
-		unreadable = strings.Contains(finalState, "cannot read the data")
+		dataSuspected = strings.Contains(finalState, "cannot read the data")
 	}
 
+	// The rollback has failed even with restored data, so restoring it again would not help.
 	if alreadyRestored {
 		return false
 	}
-	return unreadable || reason == reasons.PutBack || reason == reasons.DataNotReadable
+
+	// On servers of any age, the data is also a suspect if the old binary failed its trial (PutBack), or was refused.
+	return dataSuspected || reason == reasons.PutBack || reason == reasons.DataNotReadable
 }
 
 // NotServing returns the reason why a member does not serve; "" if it does. Older servers do not report the reason, so

@@ -87,6 +87,8 @@ func (m *moment) judge(member *api.StatusMember) {
 		m.judgeTurn(member)
 		return
 	}
+
+	// The operator has given up on an excluded member. A member in a rolling restart needs time to return.
 	if Excluded(&m.Status, member) || m.justRestarted(member.ID) {
 		return
 	}
@@ -125,25 +127,29 @@ func (m *moment) judgeOldProcesses(member *api.StatusMember) {
 // judgeTurn adds a problem if an upgrading member has been unresponsive or unhealthy for longer than a restart may
 // take. It includes what will happen at the member's deadline.
 func (m *moment) judgeTurn(member *api.StatusMember) {
+	// The member is not late until it has been in its current state for as long as a start may take.
 	if member.Since == nil || m.now.Sub(*member.Since) < m.startTime {
 		return
 	}
 
 	rejoining := member.State == string(tracking.Rejoining)
 	reason := value(member.Reason)
-	unusualWait := reason != "" && ReasonOf(reason).Wait != Routine
+	unusualWait := reason != "" && ReasonOf(reason).Wait != Routine // a routine wait is part of every run
 
 	var trouble *Trouble
 	switch {
 	case Restarting(member):
+		// The member has left for its restart, and has not responded since.
 		trouble = m.report(member, Overdue, Critical, "is not responding after its restart into "+m.Run.To, "")
-		// No request is sent to the member before it rejoins, so there is no error to show until then.
+		// Silent holds the error of a request, and only a rejoining member is sent requests.
 		if rejoining {
 			trouble.Detail = member.Silent
 		}
 	case !member.Healthy:
+		// The member is silent in a part of its turn other than the restart.
 		trouble = m.report(member, Unresponsive, Critical, "is not responding", member.Silent)
 	case rejoining && unusualWait:
+		// The member responds after its restart, but something keeps it from rejoining.
 		trouble = m.report(member, Unready, Critical, "has not become healthy on "+m.Run.To, value(member.Message))
 	default:
 		return
@@ -184,6 +190,7 @@ func (m *moment) describeTimeout(member *api.StatusMember) string {
 func (m *moment) judgeService(member *api.StatusMember) {
 	status := &m.Status
 
+	// A failed turn no longer matters once its run has been removed (Idle).
 	if member.State == string(tracking.TurnFailed) && !Idle(*status) {
 		message := strings.TrimPrefix(value(member.Message), member.ID+" ")
 		m.report(member, Failed, Warning, "failed its "+Kind(m.Run), cmp.Or(message, value(member.Reason)))
@@ -209,6 +216,7 @@ func (m *moment) judgeService(member *api.StatusMember) {
 	case reason != "":
 		m.report(member, OutOfService, severity, "is not serving: "+ReasonOf(reason).Summary, "")
 	case tooFewAvailable && m.awaits(member.ID):
+		// The member responds and serves, yet the run names it as a cause of its wait.
 		m.report(member, OutOfService, Warning, "counts as unavailable, and blocks the run", "")
 	}
 }
@@ -317,12 +325,14 @@ func (m *moment) judgeFiles(member *api.StatusMember) {
 
 	if Staged(&m.Status) {
 		message := value(member.Message)
+		// A member may simply not have fetched the archive yet. Only a message shows that it has a problem.
 		lacksArchive := !member.Holds && message != ""
 		if lacksArchive || distrusts(*member) {
 			m.report(member, Refusing, Warning, "has not accepted the archive", cmp.Or(message, value(member.Reason)))
 		}
 	}
 
+	// The status has the certificate's expiry only if the renewal is overdue.
 	if expiry := member.Certificate; expiry != nil {
 		m.report(member, Noted, Warning, "needs a new certificate: it is valid until "+formatTime(*expiry),
 			"A member cannot rejoin with an expired certificate")

@@ -74,6 +74,8 @@ func (m *moment) nextSteps() []Step {
 	if waitsForOperator(status) {
 		p.add(ReasonOf(m.Waiting.Reason).FixOn(m.Waiting.Member))
 	}
+
+	// A failed restart gets its advice here. If it has left a member down, addForState gives the advice instead.
 	if RestartFailed(status) && !DownAfterRestart(status) {
 		p.add(m.RollingRestart.Do)
 		// Unstaging also removes the archive, which the retry of a failed run needs.
@@ -214,7 +216,7 @@ func describeRollback(s *api.Status) string {
 		text = "roll back to " + target
 	}
 
-	// A fleet skips the members that cannot roll back. No --forget flag in the command names them, so the text does.
+	// A fleet skips the members that cannot roll back. Its command does not name them, so this text must.
 	if unable := rollbackOf(s).Cannot; s.Fleet != nil && len(unable) > 0 {
 		return text + "; " + names(unable) + " may not keep it"
 	}

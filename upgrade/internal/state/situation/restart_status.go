@@ -133,6 +133,7 @@ func activeRestartFinding(s *api.Status, name string) Finding {
 
 	if wait := restart.Waiting; wait != nil {
 		finding.Detail = wait.Message
+		// A routine wait is part of every restart. Any other wait deserves a warning once it has lasted long.
 		heldUp := ReasonOf(wait.Reason).Wait != Routine && s.ObservedAt.Sub(wait.Since) >= LongWait
 		switch {
 		case heldUp:
@@ -147,6 +148,7 @@ func activeRestartFinding(s *api.Status, name string) Finding {
 		finding.Detail = describeTurn(restart, restart.Turn)
 	}
 
+	// Only a drain has a holder: the member whose absence it has reserved.
 	if Holder(restart) != "" {
 		addDrainDetail(s, &finding)
 	}

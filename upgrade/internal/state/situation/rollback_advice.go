@@ -117,10 +117,12 @@ func revokedKeyWarning(s *api.Status) string {
 	target := Target(s)
 	var keys, members []string
 	for _, member := range s.Members {
+		// A member matters only if it would roll back to a binary whose key it no longer trusts.
 		if len(member.Revoked) == 0 || member.Previous == nil || Excluded(s, &member) {
 			continue
 		}
-		// If the server names no target, the first such member supplies it.
+
+		// If the status names no target, this member's previous version stands in for it.
 		if target == "" {
 			target = *member.Previous
 		}

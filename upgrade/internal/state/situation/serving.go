@@ -60,9 +60,12 @@ func (m *moment) unavailable(serving Serving) bool {
 		return false
 	}
 
+	// An irreversible migration has left no member in service, which is an outage even during a run.
 	if Migration(status) != "" {
 		return true
 	}
+
+	// Without a run or a rolling restart, no plan explains why too few members serve.
 	restartsPlanned := Working(status) || m.RollingRestart.InProgress()
 	if !restartsPlanned {
 		return true

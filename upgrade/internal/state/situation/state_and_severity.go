@@ -170,6 +170,7 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 	if outage {
 		result.State = StateUnavailable
 	} else {
+		// The state also depends on the list of members, so that list is narrowed to the member id too.
 		result.State = escalate(m.only(id).state(), worst)
 	}
 	return result

@@ -15,21 +15,29 @@ func (p *plan) afterFailure() {
 	advice := p.adviceForFailedRun()
 	ways := advice.Then // the set of recoveries that suit this failure
 	canRetry := Allows(status, "retry") && p.whyArchiveUnusable() == ""
-	retry := retryCommand(status, ways)
+	retryWords := retryCommand(status, ways)
 
 	// The commands are alternatives, with the most promising first.
 	p.fixCause(advice)
+
+	// A plain retry continues the run once the cause is fixed.
 	if canRetry && ways.includes(Retry) {
-		p.add("continue the "+Kind(run), slices.Concat(retry, repeatedFlags(status, nil))...)
+		p.add("continue the "+Kind(run), slices.Concat(retryWords, repeatedFlags(status, nil))...)
 	}
+
 	p.replaceRelease(ways)
+
+	// A binary that has already failed may fail again, so its retry comes after the new release.
 	if canRetry && ways.includes(RetrySame) {
-		p.retrySameBinary(retry)
+		p.retrySameBinary(retryWords)
 	}
+
+	// Either kind of retry can also leave out the members that are down.
 	if canRetry && ways.includes(Retry|RetrySame) {
-		p.retryWithoutDownMembers(retry)
+		p.retryWithoutDownMembers(retryWords)
 	}
-	p.completeRollback(retry)
+
+	p.completeRollback(retryWords)
 
 	hasRecovery := ways != 0
 	if !p.hasRollbackStep() && hasRecovery {
@@ -105,8 +113,8 @@ func (p *plan) replaceRelease(ways Recovery) {
 	if releaseIsBad || !archiveUsable {
 		text := "install a fixed release"
 
-		// After a failed rollback, its target can also be installed as an upgrade. That is offered only if a new
-		// release is the sole recovery, and the failure was not about unreadable data.
+		// A new release is the only way out of some failed rollbacks. The old version, repacked, can be that release,
+		// unless it cannot read the data.
 		oldVersionWouldWork := ways == NewRelease && value(run.Reason) != reasons.DataNotReadable
 		if IsRollback(run) && oldVersionWouldWork {
 			text += ", or the old one repacked with a higher --counter"

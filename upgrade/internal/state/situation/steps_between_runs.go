@@ -23,7 +23,8 @@ func (p *plan) betweenRuns() {
 
 	switch {
 	case slices.ContainsFunc(p.Members, awaitsRestart):
-		// If that restart has just failed, its own advice stands.
+		// A member does not run its installed file yet, which "restart --installed" fixes. If that command has just
+		// failed, the plan already has the advice for its failure.
 		alreadyFailed := RestartFailed(status) && p.RollingRestart.Installed
 		if !alreadyFailed {
 			p.add("start the installed file", "restart", "--installed")
@@ -34,6 +35,7 @@ func (p *plan) betweenRuns() {
 		p.rollback()
 		p.add("install a fixed release", p.installCommand()...)
 	case runFailed(status) && p.Run != nil && Result(status) != StateCancelled:
+		// The run has really failed. A cancelled run has the same status, but takes the default case.
 		p.leaveBadVersion()
 		p.afterFailure()
 	case AwaitsVerdict(status):
@@ -77,6 +79,7 @@ func (p *plan) recoverFleetMembers() {
 	}
 
 	stuck := p.membersStuckBehind()
+	// After a lost rollback, no member catches up until the operator repeats it. The members are then not at fault.
 	if len(stuck) == 0 || lostRollback(status) != "" {
 		return
 	}
@@ -198,6 +201,8 @@ func (p *plan) commitAdvisable() bool {
 	if len(p.steps) > 0 || p.anyMemberWith(OutOfService, Replaced, OnTrial, Damaged) {
 		return false
 	}
+
+	// A member is still observing its new binary, and may yet find a reason to roll back.
 	if observed(status) {
 		return false
 	}
@@ -207,6 +212,7 @@ func (p *plan) commitAdvisable() bool {
 		return false
 	}
 
+	// A rollback that has skipped every member has changed nothing that a commit could confirm.
 	allSkipped := p.Progress.Total > 0 && p.Progress.Skipped == p.Progress.Total
 	rollbackChangedNothing := Finished(status) && IsRollback(p.Run) && allSkipped
 	return !rollbackChangedNothing

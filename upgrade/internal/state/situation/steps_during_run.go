@@ -11,7 +11,8 @@ import (
 func (p *plan) whileWorking() {
 	status := &p.Status
 
-	// First the manual steps. The advice to bring members back is generic, so it is given only if there is no other.
+	// A paused run is the operator's chance to bring members back. A fleet skips those members instead.
+	// This advice is generic, so any step that the plan already has takes its place.
 	membersDown := p.Fleet == nil && p.anyMemberWith(Unresponsive)
 	if p.Paused != nil && membersDown && len(p.steps) == 0 {
 		p.add(bringBack)
@@ -25,12 +26,14 @@ func (p *plan) whileWorking() {
 
 	switch {
 	case Cancelling(status):
+		// The run is already ending, so the operator needs no command to replace or stop it.
 		p.continueOrWatchRun()
 	case Held(status):
 		p.whileHeld()
 	default:
 		p.continueOrWatchRun()
-		if Working(status) { // rather than being staged
+		// Only a run in progress can be replaced or stopped. One that is still being staged has not started.
+		if Working(status) {
 			p.replaceOrStopRun()
 		}
 	}
