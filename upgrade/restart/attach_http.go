@@ -68,9 +68,9 @@ func (s *Sockets) Attach(srv *http.Server) error {
 	if next == nil {
 		next = http.DefaultServeMux
 	}
-	_, internal := next.(traffic.Internal) // the server has no clients of the application
+	_, internal := next.(traffic.Internal) // true if srv has no clients of the application
 	srv.Handler = &handler{s: s, next: next}
-	if packageOf(next) == h2cPackage {
+	if packageOf(next) == h2cPackage { // clients of package h2c cannot be asked to disconnect, which causes a warning
 		s.h2c.Store(true)
 	}
 
@@ -230,7 +230,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if onClose := h.s.meter.Serve(next, w, r); onClose != nil {
 		t.afterClose(onClose) // t may be nil
 	}
-	if r.Method == "PRI" && t != nil && !t.h2c.Load() { // the client speaks HTTP/2, and the server does not
+
+	// An HTTP/2 client opens with the method PRI. If the handler has not switched the connection to cleartext HTTP/2
+	// (h2c), the server does not speak that protocol, so the connection counts as dropped.
+	if r.Method == "PRI" && t != nil && !t.h2c.Load() {
 		h.s.meter.Drop(traffic.Plain)
 	}
 }

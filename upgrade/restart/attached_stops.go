@@ -104,12 +104,11 @@ func (s *Sockets) warnOfClosedAfterStop(closed int64) {
 	}
 }
 
-// runStop calls one stop function, and waits for it and for the connections of closed listeners. After the grace period
-// it closes those connections, and also hijacked ones, which cannot be attributed to a stop function. Other connections
-// are left to later stop functions.
+// runStop calls one stop function, and waits for it and for the connections of closed listeners.
 func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error) error {
 	// A connection is orphaned if it is opaque (hijacked or non-HTTP) and its listener has been closed.
 	orphaned := func(t *tracker) bool { return t.opaque() && isClosed(t.gate.closed) }
+	// An opaque connection is hijacked if an HTTP server has reported a state for it.
 	hijacked := func(t *tracker) bool { return t.opaque() && t.state.Load() != noState }
 
 	var err error // may be read only after returned is closed
@@ -121,9 +120,10 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 		err = stop(ctx)
 	}()
 
-	// Wait until stop has returned and the orphaned connections have closed. If the grace period ends first, close the
-	// orphaned and the hijacked connections.
+	// Wait until stop has returned and the orphaned connections have closed, or until the grace period ends.
 	if !s.awaitClients(ctx, begun, returned, orphaned) {
+		// The grace period has ended. Hijacked connections are closed too, since they cannot be attributed to a stop
+		// function. All other connections are left to later stop functions.
 		s.closeAll(func(t *tracker) bool { return orphaned(t) || hijacked(t) })
 	}
 

@@ -91,7 +91,8 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 
 	s.closeFrozen() // the drain may have ended with requests in flight
 
-	if cutoff.InRollback(ctx) { // a rollback proceeds even after a timeout
+	// A rollback proceeds even after a timeout, so its caller is told how much work the drain has left unfinished.
+	if cutoff.InRollback(ctx) {
 		unfinished := s.countUnfinishedWork()
 		cutoff.Unfinished(ctx).Store(unfinished)
 	}
@@ -149,6 +150,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	lameDuck := max(0, s.c.LameDuck)
 	drainBound := s.c.DrainBound
 	if cutoff.AfterHang(ctx) {
+		// This binary is being rolled back because its requests hang. Only the healthy ones are worth a short wait.
 		lameDuck = 0
 		drainBound = min(drainBound, boundAfterHang)
 	}

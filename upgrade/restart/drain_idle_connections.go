@@ -59,6 +59,8 @@ func (s *Sockets) awaitsCloseHeader(t *tracker, now int64) bool {
 		return false
 	}
 	verdict, _, _ := t.judge(now)
+	// A client that has been asked to close needs no second header. An appOwned connection cannot get one, because it
+	// is hijacked or its server is not attached.
 	if t.askedToClose.Load() || verdict == appOwned {
 		return false
 	}

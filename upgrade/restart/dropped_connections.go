@@ -20,10 +20,10 @@ const minClientTimeout = time.Second
 // A connection does not count as dropped if its client disconnects without sending, is silent until a timeout, or gets
 // an error response from net/http.
 func (t *tracker) dropped(c net.Conn) traffic.Protocol {
-	// A connection has got as far as a request if it is no longer new, and is not still negotiating TLS (tlsProto).
+	// A connection has had no request yet while it is new, or while it negotiates TLS (tlsProto).
 	stillNew := http.ConnState(t.state.Load()) == http.StateNew
 	if !stillNew && t.proto.Load() != tlsProto {
-		return 0
+		return 0 // neither applies, so the connection has got as far as a request
 	}
 
 	spoken := t.spokenProtocols()
@@ -31,7 +31,7 @@ func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 	case interface{ ConnectionState() tls.ConnectionState }: // the server speaks TLS
 		state := c.ConnectionState()
 		if state.HandshakeComplete {
-			return 0
+			return 0 // the client was able to connect
 		}
 
 		// The incomplete handshake counts as dropped if the client has sent anything (dirty). A listener of the
@@ -45,6 +45,7 @@ func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 		}
 	}
 
+	// No failure of TLS is evident. The connection still counts if the server closed it too soon for a timeout.
 	if t.closedEarlyByServer() {
 		return spoken
 	}

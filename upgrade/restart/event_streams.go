@@ -140,9 +140,10 @@ func (c *classifier) classifyResponse(h http.Header, flushed bool) responseKind 
 		contentType = eventStreamType
 	}
 	if isDownload(h) {
-		return ordinary // even if it is flushed
+		return ordinary // the client needs a download in full, even if it is flushed
 	}
 
+	// A client reconnects to an event stream after any end. Only a GET qualifies, as that is what EventSource sends.
 	if contentType == eventStreamType && c.method == http.MethodGet {
 		if flushed {
 			return eventStream

@@ -135,10 +135,13 @@ func (c HandOverConfig) check() error {
 // SIGHUP does not stop the successor before it calls Ready. On Linux, the successor is the first process to be killed
 // if memory runs out, until it is confirmed.
 func (s *Sockets) HandOver(c HandOverConfig) Method {
+	// Method.ConfirmTimeout stays 0 unless this process waits for the confirmation.
 	var confirmTimeout time.Duration
 	if c.Until == UntilConfirmed {
 		confirmTimeout = c.withDefaults().ConfirmTimeout
 	}
+
+	// A hand-over drains only if it must release resources before the successor starts.
 	drain := noDrain
 	if c.Release != nil {
 		drain = withinRestart

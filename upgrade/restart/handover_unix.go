@@ -97,6 +97,8 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	if err := s.checkHandOver(ctx, c, path); err != nil {
 		return fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
+
+	// In a rollback, checkHandOver has skipped checkOverlap, because a rollback can fall back to exec.
 	if cutoff.InRollback(ctx) {
 		if err := c.checkOverlap(ctx); err != nil {
 			return fmt.Errorf("restart: hand-over: %w: %w", cutoff.ErrNeedsExec, err)
@@ -151,6 +153,8 @@ func (h *handOver) attempt(ctx context.Context, path string) error {
 	if err := h.startSuccessor(ctx, path, stats); err != nil {
 		return err
 	}
+
+	// startSuccessor also returns while the successor is still warming up. This process then keeps serving.
 	if !isClosed(h.child.ready) {
 		if err := h.serveDuringWarmUp(ctx); err != nil {
 			return err
@@ -304,14 +308,18 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 		h.stopServing(ctx)
 		return h.await(ctx, p)
 	case <-p.done:
-		if p.last || !isClosed(child.exited) { // the message is the confirmation, or the successor still runs
+		// The last phase needs only its message, the confirmation. An earlier phase also needs a running successor.
+		if p.last || !isClosed(child.exited) {
 			return nil
 		}
-		closedWithin(child.linkClosed, exitTimeout) // the successor has exited, but its confirmation may be unread
+		// The successor has exited after its message. Its confirmation may still be unread on the link.
+		closedWithin(child.linkClosed, exitTimeout)
 	case <-child.exited:
-		closedWithin(child.linkClosed, exitTimeout) // its messages may still be unread
+		// The successor's last messages may still be unread on the link.
+		closedWithin(child.linkClosed, exitTimeout)
 	case <-child.linkClosed:
-		closedWithin(child.exited, exitTimeout) // it is about to exit, or has only closed the link
+		// The successor may be about to exit, or may only have closed the link.
+		closedWithin(child.exited, exitTimeout)
 	case <-timer.C:
 		return fmt.Errorf("the successor (process %d) took longer than %v, %s, "+
 			"and was stopped: %w; if it is only slow, the application can raise HandOverConfig.%s",
@@ -357,11 +365,12 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 		if stopErr := h.child.terminate(); stopErr != nil {
 			err = fmt.Errorf("%w; %w", err, stopErr)
 		}
-		h.stopUnlessResumable(ctx)
+		h.stopUnlessResumable(ctx) // sets h.retirement if it stops serving
 	}
 
-	// If this process has stopped serving, just now or while it stood by, it cannot resume.
 	const restoreSocketFiles = true
+
+	// A process that has stopped serving cannot resume. It may have stopped above, or while it awaited the successor.
 	if h.retirement != nil {
 		h.awaitRetirement()
 		h.s.long.begin(false) // resets the counts, so that the next binary does not report the closed connections again
@@ -410,6 +419,7 @@ func (h *handOver) stopUnlessResumable(ctx context.Context) {
 // finishAndExit completes a successful hand-over. It makes the successor systemd's main process, closes the listeners,
 // waits for the remaining work, and exits.
 func (h *handOver) finishAndExit(ctx context.Context) {
+	// A version that was rolled back gets less time for its remaining work.
 	if cutoff.InRollback(ctx) {
 		h.requestStop(errors.New("its version was rolled back"))
 	}

@@ -130,11 +130,11 @@ func (s *Sockets) inheritFromPredecessor() {
 		}
 	}
 
-	// The sockets that were lent to the watchdog occupy their addresses too.
+	// s.received lists the sockets that may block a later bind: the inherited ones, and those lent to the watchdog.
 	s.received = slices.Clone(s.inherited)
 	for _, lent := range state.Lent {
-		file := &inheritedFile{network: lent.Network, addr: lent.Addr}
-		file.Network = lent.Asked
+		file := &inheritedFile{network: lent.Network, addr: lent.Addr} // where the socket is bound
+		file.Network = lent.Asked                                      // what the application requested
 		s.received = append(s.received, file)
 	}
 

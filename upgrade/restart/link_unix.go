@@ -23,8 +23,8 @@ func claimLink(l *link, parent int) *parentProcess {
 		return nil
 	}
 
-	// A child of the successor may have inherited both descriptor and variable. It is recognized by having another
-	// parent while the old process still runs.
+	// A child of the successor may have inherited the descriptor, and l through its environment. It is recognized by
+	// having another parent while the old process still holds the link open.
 	if os.Getppid() != parent && !peerClosed(l.FD) {
 		return nil
 	}

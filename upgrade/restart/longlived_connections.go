@@ -68,7 +68,8 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 		return s.opaqueGraceEnd(t, leftToStop)
 	}
 
-	// A drain closes an HTTP connection only if it came from a listener of s, and has a request in a handler.
+	// An HTTP connection gets no grace period if its listener did not come from s (t.raw is nil), or if it has no
+	// request in a handler.
 	if t.raw == nil || v != serving {
 		return 0, false
 	}

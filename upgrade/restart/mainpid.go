@@ -45,23 +45,25 @@ func checkNotifySocket() error {
 // needed after a hand-over from older library versions, which start the successor as their own child.
 func reannounceMainPID(oldPID int) {
 	if startup.Getenv(notifySocket) == "" {
-		return
+		return // no systemd listens for notifications
 	}
 
 	if !awaitNewParent(oldPID) {
-		return
+		return // the old process has not exited in time
 	}
 
 	found := gatherEvidence()
 	if !found.parentIsSystemd(os.Getppid()) {
-		return
+		return // something other than systemd has adopted this process
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), reannounceTimeout)
 	defer cancel()
+
+	// This process must not displace another main process. If MainPID cannot be read, it announces itself anyway.
 	props, err := unitProperties(ctx, found)
 	if err == nil && props["MainPID"] != strconv.Itoa(os.Getpid()) {
-		return // another process is the main one
+		return
 	}
 	announceThroughHelper(ctx)
 }
@@ -109,8 +111,9 @@ func announceThroughHelper(ctx context.Context) {
 	defer helper.Wait()
 	defer stdin.Close()
 
+	// The helper prints a line if it finds the program systemd-notify, without which it cannot name this process.
 	if _, err := bufio.NewReader(stdout).ReadString('\n'); err != nil {
-		return // there is no systemd-notify
+		return
 	}
 	if notified, _ := sdNotify(fmt.Sprintf("MAINPID=%d", helper.Process.Pid)); notified {
 		fmt.Fprintln(stdin) // let the helper continue

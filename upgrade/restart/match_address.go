@@ -64,7 +64,7 @@ func (h *inheritedFile) isAtHostPort(ctx context.Context, want key) bool {
 
 	// Compare the ports.
 	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
-	if err != nil || port == 0 {
+	if err != nil || port == 0 { // port 0 requests any free port, so there is no number to compare
 		return h.sameSpelling(want)
 	}
 	if port != int(have.Port()) {
@@ -207,6 +207,7 @@ func (h *inheritedFile) isActivatedAtHostPort(ctx context.Context, k key) bool {
 	}
 
 	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
+	// Port 0 requests any free port, so it identifies no socket.
 	if err != nil || port != have.Port || port == 0 {
 		return false
 	}
