@@ -51,8 +51,8 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 // passHeldFiles calls pass for each descriptor that the application holds and that the new binary, next, should
 // inherit. It omits the service manager's sockets. s.mu must be held.
 func (s *Sockets) passHeldFiles(next features.Binary, pass func(handoffFile)) {
-	// Older library versions match a socket only by the spelling of its address, and do not close an inherited socket
-	// that blocks a bind. Detecting such a version may read the whole binary while clients wait, so it is done lazily.
+	// The new binary may have an older version of this library, which needs special treatment. Finding that out may
+	// read the whole binary while clients wait, so it is done only on demand.
 	nextIsOlder := sync.OnceValue(func() bool {
 		knowsAliases, _ := next.Supports(features.SocketAliases)
 		return !knowsAliases
@@ -63,7 +63,9 @@ func (s *Sockets) passHeldFiles(next features.Binary, pass func(handoffFile)) {
 		if closedErr != nil || h.managed() {
 			continue
 		}
-		// A socket that has displaced another would keep an older version from binding its former address.
+
+		// To bind a "displaced" socket, this process had to close an inherited one that was in the way. An older
+		// version cannot do that. It gets no such socket, which could block the address that it wants to bind.
 		if h.displaced && nextIsOlder() {
 			continue
 		}
@@ -72,7 +74,7 @@ func (s *Sockets) passHeldFiles(next features.Binary, pass func(handoffFile)) {
 			file := h.handoff(int(fd))
 			pass(file)
 
-			// An older version gets the socket once for every spelling that it has had.
+			// An older version matches a socket only by the spelling of its address, so it gets one entry per spelling.
 			if len(file.Aliases) > 0 && nextIsOlder() {
 				for _, alias := range file.Aliases {
 					pass(handoffFile{FD: file.FD, key: alias})

@@ -53,7 +53,8 @@ func (s *Sockets) awaitParent(parent *parentProcess) {
 		s.forgetParent()
 	}
 
-	// The rest is the report, and ends when the process exits.
+	// The rest is the report in JSON, and ends when the process exits. Peek has left msgReleased in front of it, which
+	// is harmless: that byte is white space.
 	rest, _ := io.ReadAll(link) // an error also means that the process has exited
 	var report Report
 	reported := json.Unmarshal(rest, &report) == nil

@@ -129,16 +129,16 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, quietAt int64) {
 	case t.busy():
 		return serving, seq, 0
 	case rawState == noState:
-		// The server has not reported a state yet, or is not attached.
+		// No server has reported a state. If the connection was active just now, an attached server may yet do so.
 		if recentlyActive {
 			return recent, seq, silentSince + quietPeriod
 		}
-		return appOwned, seq, 0
+		return appOwned, seq, 0 // after this long a silence, its server is taken to be unattached
 	case state == http.StateActive, state == http.StateClosed:
 		return partial, seq, 0 // no handler runs, but a request is partly received, or a response partly sent
 	}
 
-	// The connection is new or idle.
+	// What remains is an idle h2c connection, or any other that is new or idle.
 	if t.requestIsArriving() {
 		return partial, seq, 0
 	}

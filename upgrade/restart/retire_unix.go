@@ -79,7 +79,9 @@ func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra ti
 func (h *handOver) finishWork(clientsCtx, stopsCtx context.Context) {
 	s := h.s
 	retirement := h.retirement
-	if !h.released { // if resources were released, a drain has dealt with the clients before that
+
+	// A hand-over that has called the Release hook has drained the clients before. Any other still has clients.
+	if !h.released {
 		h.dismissClients(clientsCtx, stopsCtx)
 	}
 
@@ -89,7 +91,8 @@ func (h *handOver) finishWork(clientsCtx, stopsCtx context.Context) {
 		stopErr = s.runStops(stopsCtx)
 	}
 
-	closedConns := h.countFinalConnections() // before the Stop hook runs
+	// This call also records the waiting time, which does not include the Stop hook.
+	closedConns := h.countFinalConnections()
 
 	if h.c.Stop != nil {
 		hookCtx, cancel := h.retirementContext(stopsCtx, time.Now().Add(h.stopTimeout()), 0)
@@ -97,6 +100,7 @@ func (h *handOver) finishWork(clientsCtx, stopsCtx context.Context) {
 		cancel()
 	}
 
+	// Both branches describe the unfinished work in retirement.cut.
 	if h.released {
 		h.reportWorkAfterDrain(stopsCtx, stopErr)
 	} else {

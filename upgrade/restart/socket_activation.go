@@ -23,7 +23,9 @@ func (s *Sockets) inheritFromManager() {
 	pid := startup.Getenv(listenPID)
 	fds := startup.Getenv(listenFDs)
 	names := startup.Getenv(listenNames)
-	removedByApp := os.Getenv(listenFDs) == "" // the application has unset it since the start
+
+	// startup.Getenv returns the values from the start of the process. The application may have unset them since.
+	removedByApp := os.Getenv(listenFDs) == ""
 	for _, variable := range []string{listenPID, listenPIDFDID, listenFDs, listenNames} {
 		startup.Unsetenv(variable)
 	}
@@ -40,12 +42,13 @@ func (s *Sockets) inheritFromManager() {
 	if count, err := strconv.Atoi(fds); err == nil {
 		s.activate(count, strings.Split(names, ":"))
 		if len(s.activated) >= count {
-			return
+			return // all sockets were taken over
 		}
 	}
 
-	// Some of the sockets are missing. If the application has taken them itself, the checks of an upgrade warn of that.
+	// Some of the sockets are missing, or their count is not a number.
 	if removedByApp {
+		// The application has unset LISTEN_FDS, so it has taken the sockets itself. An upgrade's checks warn of that.
 		s.activationLost = true
 		return
 	}

@@ -177,8 +177,10 @@ func New(c Config) (*Sockets, error) {
 	s.checkWatchdog()
 
 	if s.parent != nil { // this process is the successor in a hand-over
+		// SIGHUP must not stop this process while it starts. Ready ends that protection.
 		startup.CatchHangUp()
 		s.outlivesTerminal, _ = supervisor.Terminal(os.Getpid())
+
 		go s.awaitParent(s.parent)
 	}
 	return s, nil
@@ -232,7 +234,7 @@ func (s *Sockets) Ready() error {
 	unclaimed := s.inherited
 	s.inherited = nil
 	s.last.endPause()
-	ignored := s.last.Ignored
+	ignoredSignals := s.last.Ignored
 	cut := s.last.Counts.Cut
 	gates := s.gatesLocked()
 	parent := s.parent
@@ -240,7 +242,9 @@ func (s *Sockets) Ready() error {
 
 	s.closeUnclaimed(unclaimed)
 
-	restoreIgnored(ignored)
+	restoreIgnored(ignoredSignals)
+
+	// If the terminal does not close with the old process, it sends no SIGHUP, and the protection from New can end.
 	if !s.outlivesTerminal {
 		startup.ReleaseHangUp()
 	}

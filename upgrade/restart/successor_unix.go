@@ -43,8 +43,8 @@ type successor struct {
 	statusKnown      bool // status is valid
 }
 
-// spawn starts the binary at path as the new process of a hand-over, and passes it the sockets, files and stats, the
-// statistics of this restart. The process becomes a child of this process, or of systemd.
+// spawn starts the binary at path as the new process of a hand-over. That process inherits the sockets and files, and
+// gets the statistics of this restart from stats. It becomes a child of this process, or of systemd.
 func (s *Sockets) spawn(ctx context.Context, path string, stats predecessor) (*successor, error) {
 	dir, err := s.start.WorkDir()
 	if err != nil {
@@ -207,7 +207,7 @@ func (c *successor) readMessages() {
 				started()
 			case msgReady:
 				ready()
-				started()
+				started() // the new process may have sent no msgWarmingUp before
 			case msgConfirmed:
 				confirmed()
 			}

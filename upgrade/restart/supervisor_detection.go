@@ -47,6 +47,7 @@ func (e evidence) judge() error {
 		return p.judge()
 
 	case e.containerMain && len(e.hints) == 0:
+		// The advice below is for a plain container. A hint would point to Kubernetes or supervisord instead.
 		return &PolicyError{Doubtful: true,
 			Seen: "the container exits with the server, and its restart policy cannot be read from inside",
 			Todo: "Run the container with the restart policy always (docker run --restart always): " +

@@ -57,12 +57,14 @@ func readSupervisord(main, group, process string) (supervisordConfig, error) {
 	}
 	all.readIncluded(filepath.Dir(main))
 
-	name := group // a program is a group of its own, unless a section lists it
+	// A program forms a group of its own name, unless a [group] section lists it.
+	programName := group
 	if listing, ok := all["group:"+group]; ok {
-		name = programOf(process, listing.settings["programs"])
+		programName = programOf(process, listing.settings["programs"])
 	}
 
-	for _, section := range []string{"program:" + name, "fcgi-program:" + name, "program:" + process} {
+	// The last candidate is a fallback: by default, supervisord names a process after its program.
+	for _, section := range []string{"program:" + programName, "fcgi-program:" + programName, "program:" + process} {
 		if program, ok := all[section]; ok {
 			program.settings = all.resolve(program.settings)
 			return program, nil

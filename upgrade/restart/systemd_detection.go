@@ -52,7 +52,8 @@ func evidenceOf(interactive, orphan bool) evidence {
 	}
 	e.parent, e.parentPID, e.containerMain = supervisor.Of(os.Getpid())
 	_, e.ownsTerminal = supervisor.Terminal(os.Getpid())
-	if !interactive {
+
+	if !interactive { // otherwise a shell has started this process, not the init script of an OpenRC service
 		e.openRC = startup.Getenv("RC_SVCNAME")
 	}
 

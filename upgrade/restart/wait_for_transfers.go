@@ -140,8 +140,9 @@ func (s *Sockets) awaitedTransfers() []transfer {
 	sinceHorizon := time.Since(w.horizon)
 	beganAfterHorizon := func(t transfer) bool { return t.Age < sinceHorizon }
 
-	// If a newer transfer overlaps the older ones, the drain has to wait for a transfer in any case. An application
-	// that has raised DrainBound accepts that pause, so await nothing beforehand, which could take as long again.
+	// A transfer that began after the horizon is not awaited, so the drain may have to wait for it anyway. An
+	// application that has raised DrainBound accepts such a long drain. Waiting for the older transfers first could
+	// double the delay, so none is awaited.
 	if s.c.DrainBound > DefaultDrainBound && slices.ContainsFunc(list, beganAfterHorizon) {
 		return nil
 	}

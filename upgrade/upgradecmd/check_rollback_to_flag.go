@@ -179,7 +179,8 @@ func (s *session) foreseenRefusal(before *api.Status) error {
 	}
 
 	if target.To == "" {
-		if len(target.Cannot) > 0 { // the members that cannot roll back
+		// With no target, the server lists members that cannot roll back only after a migration.
+		if len(target.Cannot) > 0 {
 			return refuse(reasons.DataNotReadable, "the data was migrated, so the previous version cannot read it")
 		}
 		return refuse(reasons.NoPrevious,

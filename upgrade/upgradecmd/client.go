@@ -137,6 +137,8 @@ func (t *tree) clientConfig(ctx context.Context, o options, target Target) (http
 	if err != nil {
 		return custom, loginError(err)
 	}
+
+	// --ca-file still applies if the application has named no CA file, and its transport can use one.
 	if custom.CAFile == "" && supportsCAFile(custom.HTTP) {
 		custom.CAFile = o.caFile
 	}

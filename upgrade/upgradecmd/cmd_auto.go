@@ -159,7 +159,7 @@ func policyFlags(cmd *cobra.Command, run rollout.Options) (api.FeedPolicy, error
 // a terminal.
 func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPolicy) error {
 	status, err := c.Status(ctx)
-	// An unreachable server ends the command, unless the new policy stops automatic downloads, which is worth a try.
+	// A policy that downloads releases is not sent to an unreachable server. One that stops downloads is worth a try.
 	if isConnection(err) && downloadsReleases(next) {
 		return err
 	}

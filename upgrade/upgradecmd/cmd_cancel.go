@@ -51,6 +51,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	}
 	s.reporter.Doing("")
 
+	// With --schema-unchanged, the operator declares that a failed migration has changed nothing.
 	if s.cmd.Flags().Changed(unchangedFlag) {
 		return s.declareUnchanged(ctx, c, &before)
 	}
@@ -58,6 +59,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		return s.cancelRestart(ctx, c, before)
 	}
 
+	// A finished run cannot be cancelled. The unstage command goes on, because it is meant to remove the archive.
 	finished := before.Status == string(tracking.Finished) && before.Run != nil
 	if finished && s.cmd.Name() == "cancel" {
 		return s.tooLateToCancel(&before)
