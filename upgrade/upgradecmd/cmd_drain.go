@@ -158,6 +158,7 @@ func drainWarnings(s *api.Status, member string) (texts []string) {
 		}
 	}
 
+	// While a run is in progress, this warning is left for later: recordWait checks again as the drain waits.
 	if observed && !situation.Working(s) {
 		texts = append(texts, "the running release is still under observation: a reboot may hide its faults or be "+
 			"taken for one, and a rollback may have to wait for "+member)

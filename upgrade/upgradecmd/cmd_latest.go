@@ -149,8 +149,10 @@ type downloadFollower struct {
 // observe reports whether the wait for the download is over in now, and otherwise shows its progress. It returns an
 // error if the download has failed or was superseded.
 func (f *downloadFollower) observe(now *api.Status) (done bool, err error) {
-	// The wait is over once the wanted archive is staged, or its upgrade has started.
+	// An idle status may still describe a run that was removed, which does not count.
 	runHasArchive := now.Run != nil && now.Run.Archive == f.wanted.Digest && !situation.Idle(*now)
+
+	// The wait is over once the wanted archive is staged, or its upgrade has started.
 	stagedOrStarted := now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)
 	if runHasArchive && stagedOrStarted {
 		return true, nil
@@ -167,7 +169,8 @@ func (f *downloadFollower) observe(now *api.Status) (done bool, err error) {
 		return false, downloadSuperseded(f.wanted.Version)
 	case current.Failed != nil:
 		return false, api.RefuseFeed(current.Failed)
-	case runHasArchive && current.Run == now.Run.ID: // the download has produced this run, whatever its state is now
+	case runHasArchive && current.Run == now.Run.ID:
+		// The download has succeeded and produced this run, so the wait is over even if the run has ended since.
 		return true, nil
 	}
 	return false, f.noteUnfinished(current)

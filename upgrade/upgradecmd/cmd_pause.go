@@ -76,18 +76,20 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	// The request has succeeded, even if the status cannot be read.
 	text := "the upgrade continues"
 	fields := map[string]any{}
-	accepted := ""
+	overruled := "" // the evidence of an alarm that was overruled, if any
 	if now, err := c.Status(ctx); err == nil {
 		text = resumedText(&now)
+
+		// During a rolling restart, the request has resumed that restart and not the run.
 		if now.Run != nil && !now.RollingRestart.InProgress() {
 			fields["run"] = now.Run.ID
-			accepted = acceptedFinding(&now)
+			overruled = acceptedFinding(&now)
 		}
 	}
 
 	s.done("resumed", text, fields)
-	if accepted != "" {
-		sentence := "Accepted: " + term.Clean(accepted) + "."
+	if overruled != "" {
+		sentence := "Accepted: " + term.Clean(overruled) + "."
 		s.printText(func(v term.View) []string { return term.Wrap("", "  ", sentence, v.Width) })
 	}
 	s.printWatchHint()

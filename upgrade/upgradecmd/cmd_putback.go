@@ -282,7 +282,7 @@ func (s *session) confirmPutBack(ctx context.Context, plan *putback.Plan) error 
 		s.printIfUnprompted(text)
 	}
 
-	// Warn of the quorum if the binary has passed its trial (Accepted), or if only the data is restored.
+	// The cluster may rely on this member if its binary has passed its trial (Accepted), or stays in place (DataOnly).
 	mayCostQuorum := plan.Accepted || plan.DataOnly
 	if mayCostQuorum && s.inCluster(plan) {
 		const warning = "warning: this server is a member of a cluster, and put-back does not check quorum. " +

@@ -37,6 +37,8 @@ func runRepaired(_ context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+
+	// A file that is not executable is the wrong file. A missing binary is no obstacle, as the mark is a separate file.
 	if info, err := os.Stat(path); err == nil {
 		executable := info.Mode().IsRegular() && info.Mode()&0o111 != 0
 		if !executable {

@@ -110,7 +110,9 @@ func (s *session) restartOptions(members []string) (api.RestartOptions, error) {
 		if err != nil {
 			return opts, err
 		}
-		if stagger == 0 { // typically an unset variable
+
+		// FlagSpan returns 0 for an empty value, which typically comes from an unset variable.
+		if stagger == 0 {
 			return opts, usagef("--stagger is empty; expected a duration such as 5m")
 		}
 		opts.Stagger = max(stagger, 0) // FlagSpan returns an explicit zero as -1
@@ -127,23 +129,25 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 }
 
 // followRestart prints the progress of the rolling restart in *now until it ends, and keeps *now up to date. It returns
-// nil only if that restart has succeeded. *now may then describe a later restart that has replaced it.
+// nil only if that restart has succeeded.
 func (s *session) followRestart(ctx context.Context, c client, now *api.Status) error {
 	kind := situation.RestartKind(now.RollingRestart)
 	s.reporter.Doing("watching the " + kind)
 
 	say := s.printerWithoutRepeats()
-	watched := *now
+	initial := *now // identifies the restart to watch, while *now changes
 	lostAt := time.Now()
-	for event, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &watched}) {
+	for event, err := range c.Watch(ctx, httpapi.WatchOptions{Restart: &initial}) {
+		// Another restart has replaced this one. If this one had succeeded, *now moves on to the later restart.
 		if refusal := asRefusal(err); refusal != nil && refusal.Reason == httpapi.ReasonRunReplaced {
 			return s.replacedRestart(ctx, c, now, refusal)
 		}
 		if err != nil {
 			return err
 		}
-		// Keep *now on the restart that is being watched, and ignore a status that shows another one.
-		if restart := event.Status.RollingRestart; restart != nil && restart.ID == watched.RollingRestart.ID {
+
+		// A status that shows another restart says nothing about this one, so it is not stored.
+		if restart := event.Status.RollingRestart; restart != nil && restart.ID == initial.RollingRestart.ID {
 			*now = *event.Status
 		}
 

@@ -66,12 +66,13 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		return usagef("--now and --%s cannot be combined: the data copy is not known during an upgrade", restoreFlag)
 	}
 
+	// With --now, the server first cancels the upgrade. A pending rollback means that --now was requested before.
 	cancelsUpgrade := s.runOptions.Now && situation.RollbackCancels(&before)
 	if cancelsUpgrade || situation.PendingRollback(&before) != nil {
 		return s.rollbackNow(ctx, c, before)
 	}
 
-	// A rollback in progress cannot take other waves or limits any more.
+	// A rollback in progress keeps its waves and limits, so checkRunning refuses flags that ask for others.
 	if situation.IsRollback(before.Run) {
 		if err := s.checkRunning(&before); err != nil {
 			return err
@@ -169,6 +170,8 @@ func (s *session) rollbackHint() string {
 // staged archive or a commit. It is checked first, so that the operator is not asked to confirm in vain.
 func rollbackConflict(s *api.Status) error {
 	run := s.Run
+
+	// Nothing conflicts if there is no run. A rollback that an alarm has paused (held) may be undone at once.
 	if run == nil || undoesHeldRollback(s) {
 		return nil
 	}
@@ -179,7 +182,8 @@ func rollbackConflict(s *api.Status) error {
 		refusal.Reason = reasons.RunInProgress
 		refusal.Message = "run " + term.ShortRun(run.ID) +
 			" is still running; it has to be cancelled before it can be rolled back"
-	case situation.Staged(s) && s.Rollback == nil: // older library versions refuse this
+	case situation.Staged(s) && s.Rollback == nil:
+		// Only an older library version leaves s.Rollback nil, and it refuses a rollback while an archive is staged.
 		refusal.Reason = reasons.AlreadyStaged
 		refusal.Message = "an archive is staged, " + screen.VersionText(run.To) + "; it blocks a rollback"
 	case run.CommittedAt != nil:

@@ -69,6 +69,7 @@ func nextAfterStage(v term.View, before *api.Status, staged api.Staged) []string
 
 // openUpload opens the archive to upload, connects, and returns the archive, the client and the current status.
 func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, client, api.Status, error) {
+	// openArchive calls admit with the file's size. That call connects, and stores its results in server.
 	server := &uploadServer{s: s}
 	admit := func(size int64) error { return server.admit(ctx, size) }
 	opened, fileErr := s.openArchive(ctx, name, admit)
@@ -78,11 +79,11 @@ func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, cl
 
 	file := &archiveFile{Archive: opened, name: name}
 	if fileErr != nil {
-		// If the command was interrupted, report the server's error. Otherwise the invalid file takes precedence.
+		// An interrupt of the request to the server also stops the reading of the file, so the file is not at fault.
 		if serverErr != nil && ctx.Err() != nil {
 			return file, c, before, serverErr
 		}
-		return file, c, before, fileErr
+		return file, c, before, fileErr // an invalid file takes precedence over a failed request
 	}
 
 	// The file is valid. If the server has responded, wait for the end of any rolling restart.
@@ -155,7 +156,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	if file.replaces != "" {
 		s.done("replaced", notStartedText(&before), map[string]any{"run": file.replaces})
 	}
-	if body.sentAll() {
+	if body.sentAll() { // a server that has the archive already may answer without reading it
 		text := term.SizeText(file.Size) + " to " + server + " in " + term.TookText(body.took(began)) +
 			", sha256 " + term.ShortDigest(string(file.Digest), 6, 4)
 		s.done("uploaded", text, map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy})
@@ -174,9 +175,13 @@ func (s *session) reportStaged(ctx context.Context, c client, file *archiveFile,
 		return
 	}
 
+	// Staging an archive again does not change its --reason. "upgrade FILE" needs no warning, since it goes on to pass
+	// the reason with its start request.
 	if staged.Already && s.cmd.Name() == "stage" {
 		s.warnStaged(&before)
 	}
+
+	// If the members have fetched the archive at once, the server has ignored any --fetch-by-wave flag.
 	if !staged.FetchByWave {
 		s.warnUnused("every member has fetched the archive; plan shows why", "fetch-by-wave")
 	}

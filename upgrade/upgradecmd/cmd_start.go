@@ -102,7 +102,7 @@ func (s *session) reportExistingRun(before *api.Status) bool {
 	case tracking.Finished:
 		word := "finished"
 		text := "already; nothing to start"
-		if situation.IsRollback(run) && !s.json {
+		if situation.IsRollback(run) && !s.json { // JSON output uses "finished" for upgrades and rollbacks alike
 			word = "unchanged"
 			text = "the rollback to " + screen.VersionText(run.To) + " has already finished"
 		}
@@ -151,7 +151,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		return s.startStaged(ctx, c, before)
 	}
 
-	// A request to start an ended run retries it if it has failed, and changes nothing if it has finished.
+	// The run may have ended. The start request then retries a failed run, and changes nothing for a finished one.
 	if situation.Ended(&before) {
 		if err := s.requestStart(ctx, c, &before); err != nil {
 			return err
@@ -163,7 +163,8 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		}
 	}
 
-	// The run is neither staged nor finished, so let the server decide. For a failed run, this is the second request.
+	// The server decides the remaining cases: there is no run, or the run is being staged, is in progress, or had
+	// failed. For a run that had failed, this repeats the request above.
 	if err := s.requestStart(ctx, c, &before); err != nil {
 		return err
 	}

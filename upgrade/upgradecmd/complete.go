@@ -33,8 +33,8 @@ func (t *tree) completeMembers(include func(api.StatusMember) bool) cobra.Comple
 	}
 }
 
-// memberCompletions returns shell completions for the members whose IDs start with word and that include accepts,
-// or nil on any error.
+// memberCompletions returns shell completions for the member IDs that start with word. It skips a member if include
+// returns false for it. It returns nil on any error.
 func (t *tree) memberCompletions(ctx context.Context, cmd *cobra.Command, word string,
 	include func(api.StatusMember) bool) []string {
 	o, err := t.options(cmd)
