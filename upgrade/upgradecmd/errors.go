@@ -113,7 +113,7 @@ func (s *session) advisedRefusalLines(v term.View, code int, refusal *api.Refusa
 
 	if refusal.Reason == httpapi.ReasonUnreachable {
 		lines = append(lines, s.majorityLines(v)...)
-		if advice == nil {
+		if advice == nil { // no next step was printed above, so suggest a general one
 			lines = append(lines, ifItHangsLine(v))
 		}
 	}

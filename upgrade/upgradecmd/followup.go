@@ -41,16 +41,18 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 		return withDefaultRemedy(s.advise(err, &before), next.defaultRemedy)
 	}
 
-	// The server may return the ID of the previous run, if another caller was first or a response was lost. If that run
-	// is in progress or has finished, or if --now is set, nothing new has started.
+	// The server may return the ID of the previous run, if another caller was first or a response was lost.
 	if before.Run != nil && before.Run.ID == id {
 		s.reportExcluded(ctx, c, next.excluded)
+		// If that run was already in progress or finished, this request has started nothing.
 		if situation.Working(&before) || situation.Finished(&before) {
 			return s.joinExistingRun(ctx, c, before)
 		}
+		// With --now, the unchanged ID means that the server has found nothing to roll back.
 		if s.runOptions.Now {
 			return s.reportNothingToRollBack(before)
 		}
+		// In the remaining cases, the command reports the run as started.
 	}
 
 	run := next.newRun(id, before.Run) // a description derived from the previous run

@@ -31,17 +31,18 @@ func (s *session) runInterruptibly(ctx context.Context, b body, args []string) e
 		result <- err
 	}()
 
-	interrupted := false
+	// Wait for b to return, even after cancelling it. Only a signal after an earlier interruption ends the wait early.
+	interrupted := false // a signal or a hangup has cancelled b
 	for {
 		select {
 		case err := <-result:
 			return s.finish(ctx, err)
 		case sig := <-hangUps:
-			// A hangup never cuts the wait short, because it may arrive twice: from the kernel and from the shell.
+			// One hangup may arrive twice, from the kernel and from the shell, so it never ends the wait.
 			cancel(&signalCause{sig})
 		case sig := <-signals:
 			cancel(&signalCause{sig})
-			if interrupted { // an earlier signal or hangup has already cancelled b, so do not wait for it any longer
+			if interrupted { // b was already cancelled, so stop waiting for it
 				return &ExitError{Code: codeOfStop(ctx), Err: context.Cause(ctx)}
 			}
 		}

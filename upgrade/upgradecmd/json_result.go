@@ -72,7 +72,7 @@ func (s *session) toJSONError(ctx context.Context, err error) *jsonError {
 		out.Until = &refusal.Until
 	}
 
-	// After an interruption, the refusal describes that rather than err.
+	// An interrupted command reports only the interruption, so it takes no advice from err.
 	if ctx.Err() != nil {
 		return out
 	}

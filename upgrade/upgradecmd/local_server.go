@@ -97,11 +97,10 @@ func (c *livenessCheck) find(status *api.Status) localServer {
 	return nil
 }
 
-// awaitDown polls server, and returns true once it is down for good: for limits.ServerDownAfter, it has had no process,
-// and no supervisor or script (restarter) that may start one. It returns false if the command ends first.
+// awaitDown polls server, and returns true once it is down for good. It returns false if the command ends first.
 func (c *livenessCheck) awaitDown(server localServer) bool {
 	var absence serverAbsence
-	explained := false // the operator has been told which restarter the command waits for
+	explained := false // the operator has been told why the command still waits
 	for wait.For(c.ctx, livenessPoll) == nil {
 		// A response since the last poll proves that there is a process, even if it cannot be found.
 		responded := c.responded.Swap(false)
@@ -114,14 +113,15 @@ func (c *livenessCheck) awaitDown(server localServer) bool {
 			continue
 		}
 
+		// The server has no process. Look for a restarter: a supervisor or script that may start one.
 		c.exited.Store(true)
 		restarter := server.Restarter(c.ctx)
 		absence.addPoll(restarter)
-		if absence.withoutRestarter > limits.ServerDownAfter {
+		if absence.withoutRestarter > limits.ServerDownAfter { // for too long, nothing could start the server
 			return true
 		}
 
-		// If only the restarter keeps the command waiting, say so once.
+		// If the process has been gone for too long, only the restarter keeps the command waiting. Say so once.
 		if restarter != "" && absence.withoutProcess > limits.ServerDownAfter && !explained {
 			c.explainWait(restarter, server.Output(c.ctx))
 			explained = true

@@ -113,7 +113,7 @@ func (s *session) judgeReply(ctx context.Context, plan *putback.Plan, reply endp
 	case reply.hangsLocally():
 		inquiry.hangs = true
 	case reply.err != nil:
-		// Record the first error. Replace it only while ctx is alive, since later errors come from its time limit.
+		// Keep the latest error. Once ctx has ended, an error comes from its time limit, so it replaces no other.
 		if inquiry.requestErr == nil || ctx.Err() == nil {
 			inquiry.requestErr = reply.err
 		}
@@ -160,6 +160,7 @@ func (s *session) awaitAnswer(ctx context.Context, plan *putback.Plan) bool {
 
 	deadline := time.Now().Add(plan.StartLimit())
 	for time.Now().Before(deadline) {
+		// Read the server's journal file first, so that the requests test a server that has already acknowledged.
 		acknowledged := plan.Acknowledged()
 		askCtx, cancel := context.WithTimeout(ctx, answerTime)
 		replies := s.askEndpoints(askCtx)
@@ -168,8 +169,7 @@ func (s *session) awaitAnswer(ctx context.Context, plan *putback.Plan) bool {
 		if anyAnswers(replies, plan.Program) {
 			return true
 		}
-		// The API may be unreachable from here. Unless a request to it hangs, it is therefore enough that the server
-		// has acknowledged the rollback in its journal file.
+		// The API may be unreachable from here, so the acknowledgement counts too. A hanging request overrules it.
 		if acknowledged && !slices.ContainsFunc(replies, endpointReply.hangsLocally) {
 			return true
 		}

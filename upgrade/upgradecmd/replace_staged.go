@@ -18,12 +18,14 @@ func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *arch
 	if run == nil || before.Status != string(tracking.Staged) {
 		return nil
 	}
+	// Only another upgrade's archive is replaced. The same archive needs no replacing, and a rollback is left alone.
 	if run.Archive == string(file.Digest) || situation.IsRollback(run) {
 		return nil
 	}
 	file.replaces = run.ID
 
-	// The server may know the operator by another name, which only causes an unnecessary prompt.
+	// No prompt is needed if the user who staged the archive is unknown, or is the operator. If the server knows the
+	// operator by another name, the only harm is an unnecessary prompt.
 	if run.StartedBy == "" || run.StartedBy == s.localUser() {
 		return nil
 	}

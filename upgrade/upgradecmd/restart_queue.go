@@ -22,11 +22,11 @@ const queueGrace = 3 * time.Second
 // requestRestart begins the rolling restart that opts describes as soon as no other is in progress, or joins one that
 // does the same. On entry, *now is the status from before the request. On success, *now has the restart to watch.
 func (s *session) requestRestart(ctx context.Context, c client, now *api.Status, opts api.RestartOptions) error {
-	lastAtStart := lastRestart(now) // the ID of the latest restart, or "none"
+	initialID := lastRestart(now) // the ID of the latest restart when this command began, or "none"
 	beganStale := now.Stale
 	for {
-		other := now.RollingRestart
-		isNew := lastRestart(now) != lastAtStart // other has begun after this command did
+		other := now.RollingRestart            // the latest restart, or nil
+		isNew := lastRestart(now) != initialID // that restart is newer than this command
 
 		// Join a restart that does the same, unless the first status was stale and so cannot be relied on.
 		if other.InProgress() && !beganStale && fulfills(other, &opts, isNew) {
@@ -185,7 +185,7 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 // awaitRestart waits until no rolling restart is in progress, and returns the status at that point. It is called before
 // every upgrade.
 func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (api.Status, error) {
-	if s.ignoresDrain(&now) {
+	if s.ignoresDrain(&now) { // check and plan do not wait for a drain, which may last for hours
 		return now, nil
 	}
 	if !now.RollingRestart.InProgress() {
@@ -198,17 +198,18 @@ func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (a
 			return now, err
 		}
 
-		// Let any waiting restart go first, and then wait for that too.
+		// Pause, so that any restart that was waiting too can begin before this upgrade.
 		_ = wait.For(ctx, queueGrace) // Status reports the end of ctx
 		now, err = c.Status(ctx)
 		if err != nil {
 			return now, err
 		}
 
-		// If the latest restart is in progress or has failed, the next waitForRestart waits for it or reports that.
+		// The upgrade may go ahead if the server reports no restart, or the latest one has succeeded.
 		if now.RollingRestart == nil || situation.RestartSucceeded(now.RollingRestart) {
 			return now, nil
 		}
+		// Another restart has begun meanwhile. The next round waits for it, or reports its failure.
 	}
 }
 

@@ -76,11 +76,13 @@ func (s *session) isLocalStandalone(ctx context.Context, status *api.Status) boo
 
 // lacksCopy returns a refusal if --restore-data is set, but the status shows a member without the required data copy.
 func (s *session) lacksCopy(before *api.Status) error {
+	// Only --restore-data needs copies. While an archive is staged, this command leaves the check to the server.
 	if !s.runOptions.RestoreData || situation.Staged(before) {
 		return nil
 	}
 
 	for _, member := range before.Members {
+		// A member that does not respond cannot report its copies, and --forget excludes a member from the rollback.
 		if !member.Healthy || slices.Contains(s.runOptions.Forget, member.ID) {
 			continue
 		}

@@ -34,6 +34,8 @@ func (m move) fields() map[string]any {
 // those that already run the target, and those not known to have its binary.
 func previewRollback(s *api.Status) rollbackPreview {
 	preview := rollbackPreview{to: term.Clean(situation.Target(s))}
+
+	// The server lists the members that would roll back, unless its library version is too old.
 	var rollsBack map[string]bool
 	if s.Rollback != nil {
 		rollsBack = screen.SetOf(s.Rollback.Members)
@@ -47,13 +49,12 @@ func previewRollback(s *api.Status) rollbackPreview {
 		running := screen.VersionOf(&member)
 		destination, onTarget := rollbackDestination(s, &member, preview.to, rollsBack)
 
-		// Put the member in its group. One whose version is unknown never counts as running the target.
 		switch {
-		case onTarget && member.Version != "":
+		case onTarget && member.Version != "": // the member is known to run the target already
 			preview.onTarget = append(preview.onTarget, id)
-		case destination == "":
+		case destination == "": // the member is not known to have a binary to roll back to
 			preview.noPrevious = append(preview.noPrevious, id)
-		default:
+		default: // the member would change version
 			preview.moves = addMove(s, preview.moves, id, running, destination)
 		}
 	}

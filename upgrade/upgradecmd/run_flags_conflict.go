@@ -18,20 +18,20 @@ func (s *session) checkRunning(now *api.Status) error {
 
 	asked := s.runOptions.Rollout
 	current := situation.Rollout(now)
-	withFlags := rollout.Resolve(asked, current)      // the run's settings, overridden by the flags
-	withoutFlags := rollout.Resolve(current, current) // the run's settings, in the same canonical form
-	if withFlags == withoutFlags {
+	overridden := rollout.Resolve(asked, current)  // the run's settings, overridden by the flags
+	unchanged := rollout.Resolve(current, current) // the run's settings, in the same canonical form
+	if overridden == unchanged {
 		return nil
 	}
 
-	with := "without waves or limits"
+	settingsText := "without waves or limits"
 	if flags := rollout.Flags(current); flags != "" {
-		with = "with " + flags
+		settingsText = "with " + flags
 	}
 	return &api.Refusal{
 		Kind:   api.Conflict,
 		Reason: reasons.RunInProgress,
-		Message: "run " + term.ShortRun(now.Run.ID) + " is in progress " + with +
+		Message: "run " + term.ShortRun(now.Run.ID) + " is in progress " + settingsText +
 			", and cannot take " + rollout.Flags(asked) + " any more",
 		Remedy: "to change them, cancel it and begin again:  " + s.tree.hint(s.cmd, "cancel"),
 	}

@@ -26,8 +26,8 @@ func (s *session) showsStale() bool {
 	return s.cmd.Name() == "status" && !flagBool(s.cmd, "watch")
 }
 
-// currentStatus returns the server's status. A status is stale if the cluster did not respond to the server. The status
-// command gets a stale one without an error. Other commands wait a while for a current one, and otherwise fail.
+// currentStatus returns the server's status, and waits a while if that is stale. A status is stale if the cluster did
+// not respond to the server.
 func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 	began := time.Now()
 	patience := c.s.patience(stalePatience)
@@ -39,10 +39,11 @@ func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 		if !status.Stale || refusal == nil {
 			return status, err
 		}
-		if c.s.showsStale() {
+		if c.s.showsStale() { // the command only displays one status, so a stale one will do
 			return status, nil
 		}
 
+		// The command needs a current status. It fails at once with --fresh, and otherwise after its patience ends.
 		if flagBool(c.s.cmd, "fresh") || time.Since(began) >= patience {
 			return api.Status{}, err
 		}

@@ -42,13 +42,14 @@ func (s *session) warnUnused(why string, flags ...string) {
 
 // warnOfFlags warns about flags that have no effect, as far as the command line shows.
 func (s *session) warnOfFlags() {
-	name := s.topName()
+	topCommand := s.topName() // such as "feed" for "feed mirror"
 	switch {
 	case s.cmd.Name() == "mirror":
 		s.warnUnused("feed mirror connects only to its SOURCE, and uses the system's CA certificates",
 			"endpoint", "ca-file")
-	case local([]string{name}) && name != "put-back": // put-back needs no server, but asks whether one responds
-		s.warnUnused(name+" does not contact a server", "endpoint", "token-file", "ca-file")
+	case local([]string{topCommand}) && topCommand != "put-back":
+		// A local command works without a server. Among them, only put-back still asks whether one responds.
+		s.warnUnused(topCommand+" does not contact a server", "endpoint", "token-file", "ca-file")
 	}
 
 	if s.json && flagText(s.cmd, "progress") != modeNone {
@@ -60,7 +61,7 @@ func (s *session) warnOfFlags() {
 	if s.cmd.Name() == "rollback" {
 		s.warnUnused("a rollback stages nothing", "fetch-by-wave")
 	}
-	if flagBool(s.cmd, "undo") {
+	if flagBool(s.cmd, "undo") { // "feed require --undo" also lifts the requirement that --commit adds
 		s.warnUnused("--undo reverts that too", "commit")
 	}
 

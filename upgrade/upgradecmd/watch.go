@@ -43,7 +43,7 @@ const patience = 61 * time.Minute
 // the run was removed or replaced instead.
 func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err error) {
 	opts := httpapi.WatchOptions{Run: w.runID(), After: w.seq, Patience: patience}
-	// w.act is the command's own request, such as start or cancel. Test it now, because it is cleared once it succeeds.
+	// w.act sends the command's own request, such as start or cancel. Success clears w.act, so read it before the loop.
 	onlyWatches := w.act == nil
 	status = w.last
 
@@ -70,7 +70,7 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 		if rollbackIsStalled(&status) {
 			return status, false, w.stalled(&status)
 		}
-		// Do not wait for a rollback that an alarm has paused, unless this command has a request of its own.
+		// A rollback that an alarm has paused needs the operator's decision, so a command that only watches ends here.
 		if onlyWatches && event.Status != nil && rollbackIsHeld(&status) {
 			return status, false, w.heldError(status)
 		}
@@ -108,16 +108,16 @@ func rollbackIsHeld(s *api.Status) bool {
 	return situation.IsRollback(s.Run) && situation.Held(s)
 }
 
-// advanceRequest takes the next step of the command's own request, such as start or cancel. It is called for each event
-// of the watch. status is the latest status.
+// advanceRequest sends the command's own request, such as start or cancel, with w.act. At the event after its success,
+// it reports that with w.acted. The watch calls it for each event, with the latest status.
 func (w *watch) advanceRequest(ctx context.Context, event httpapi.Event, status api.Status) error {
-	// If the request has succeeded earlier, report that once.
+	// w.acted is set only after the request has succeeded. It reports that once.
 	if w.acted != nil {
 		w.acted(status)
 		w.acted = nil
 	}
 
-	// w.act sends the request. Call it only while the watch is connected, so that no effect of the request is missed.
+	// Send a pending request only while the watch is connected, so that no effect of the request is missed.
 	connected := event.Type == httpapi.EventStatus || event.Type == httpapi.EventBack
 	if w.act == nil || !connected {
 		return nil
@@ -153,16 +153,15 @@ func (w *watch) explainError(ctx context.Context, err error) error {
 func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 	reporter := w.s.reporter
 
-	// The output is brief for a large cluster, so record the cluster's size before asking. In brief output, a digest
-	// replaces the lines of the event log.
-	w.s.size.Store(int64(len(status.Members)))
+	// A large cluster gets brief output, in which a digest replaces the lines of the event log.
+	w.s.size.Store(int64(len(status.Members))) // brief reads this size
 	brief := w.s.brief()
 
 	switch event.Type {
 	case httpapi.EventLine:
 		w.seq = event.Line.Seq
 		if event.Line.Type == "run.cancelling" {
-			w.cancel = &event.Line
+			w.cancel = &event.Line // for the final message, if the run disappears
 		}
 		if brief {
 			w.showDigestOfLine(event.Line)
