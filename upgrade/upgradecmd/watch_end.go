@@ -23,16 +23,18 @@ func (w *watch) toEnd(ctx context.Context) error {
 		return err
 	}
 
-	// If a rollback follows the run, automatically or on request, watch that too.
+	// If the new version has failed as the leader, an automatic rollback follows. Watch that too.
 	if rollback, failure := w.failedLeader(ctx, status); failure != nil {
 		w.failure = failure
 		return w.toRollback(ctx, rollback, status)
 	}
+
+	// A rollback may also follow for another reason, such as an operator's request.
 	if rollback := w.announcedRollback(&status); rollback != nil {
 		return w.toRollback(ctx, rollback, status)
 	}
 
-	if !over {
+	if !over { // the run was removed or replaced, so it has no result to wait for
 		return w.reportGone(status)
 	}
 
@@ -173,9 +175,9 @@ func (w *watch) findLeaderFailure(ctx context.Context, s *api.Status) (rollback 
 // settleTime is how long a watch waits for the status to settle after a run has ended.
 const settleTime = 3 * time.Second
 
-// awaitRolledBackMember polls briefly while the status shows a member that rolled back as not serving, and returns the
-// latest status. That member reported the rollback itself, so the observer is probably just late to notice its return.
+// awaitRolledBackMember waits briefly for a member that has rolled back to serve again. It returns the latest status.
 func (w *watch) awaitRolledBackMember(ctx context.Context, status api.Status) api.Status {
+	// The member has reported its rollback itself, so a status that shows it as down is probably just out of date.
 	deadline := time.Now().Add(settleTime)
 	for rolledBackMemberIsDown(&status) && time.Now().Before(deadline) {
 		select {
@@ -186,7 +188,7 @@ func (w *watch) awaitRolledBackMember(ctx context.Context, status api.Status) ap
 
 		polled, err := w.c.Status(ctx)
 		if err != nil {
-			return status
+			return status // the run has ended, so the previous status is enough to report its result
 		}
 		sameRun := polled.Run != nil && polled.Run.ID == status.Run.ID
 		if !sameRun || polled.Status != status.Status {

@@ -14,18 +14,18 @@ import (
 // maxVerdictWait limits awaitVerdict. With very few requests, a verdict may never come.
 const maxVerdictWait = 2 * time.Minute
 
-// awaitVerdict waits for the verdict on a finished rollback whose restored version has failed every request so far on
-// some member. It returns the latest status, after maxVerdictWait at most, or at once if there is nothing to wait for.
+// awaitVerdict waits, after a rollback has finished, for the verdict on whether the restored version is healthy. It
+// returns the latest status, after maxVerdictWait at most. If there is nothing to wait for, it returns at once.
 func (w *watch) awaitVerdict(ctx context.Context, status api.Status) (api.Status, error) {
 	w.warnOfPendingVerdict(&status)
 
 	began := time.Now()
 	lastPendingAt := began
 	for time.Since(began) < maxVerdictWait {
-		if situation.AwaitsVerdict(&status) {
+		if situation.AwaitsVerdict(&status) { // a member has failed every request so far, but there is no verdict yet
 			lastPendingAt = time.Now()
 		} else if !alarmIsStillExpected(&status, lastPendingAt) {
-			break
+			break // no verdict is pending, and no alarm about a bad verdict is on its way
 		}
 
 		if err := wait.For(ctx, settleTime/6); err != nil {
@@ -102,12 +102,12 @@ func heldLines(v term.View, s *api.Status) []string {
 // to elect a leader first.
 const beginPatience = time.Minute
 
-// toRollback waits for rollback to replace the watched run, and then watches rollback to its end. status is the latest
-// status. The error is nil only if this command requested the rollback, and the rollback has succeeded.
-func (w *watch) toRollback(ctx context.Context, rollback *api.StatusBack, status api.Status) error {
-	// Poll until the current run is the rollback, whose run ID is rollback.Run.
+// toRollback waits for the announced rollback to replace the watched run, and then watches it to its end. status is the
+// latest status. The error is nil only if this command requested the rollback, and the rollback has succeeded.
+func (w *watch) toRollback(ctx context.Context, announced *api.StatusBack, status api.Status) error {
+	// Poll until the current run is the rollback, whose run ID is announced.Run.
 	deadline := time.Now().Add(beginPatience)
-	for status.Run == nil || status.Run.ID != rollback.Run {
+	for status.Run == nil || status.Run.ID != announced.Run {
 		replacedByOther := status.Run != nil && status.Run.ID != w.runID() // neither the rollback nor the watched run
 		if replacedByOther || time.Now().After(deadline) {
 			return w.rollbackNotBegun(status)
@@ -116,14 +116,14 @@ func (w *watch) toRollback(ctx context.Context, rollback *api.StatusBack, status
 		if err := wait.For(ctx, beginPatience/300); err != nil {
 			return err
 		}
-		now, err := w.c.Status(ctx)
+		polled, err := w.c.Status(ctx)
 		if isConnection(err) && ctx.Err() == nil {
 			continue // the member may be restarting
 		}
 		if err != nil {
 			return err
 		}
-		status = now
+		status = polled
 	}
 
 	rollbackWatch := &watch{s: w.s, c: w.c, last: status}

@@ -97,7 +97,7 @@ func keysIn(file io.Reader) (foundKeys, error) {
 	runHasKey := false
 
 	for {
-		// A read error is handled last. c is then 0, which is not base64 text, so the final run is judged too.
+		// A failed read yields the byte 0, which ends the last run. So err is handled only at the end of the loop.
 		c, err := reader.ReadByte()
 		runLength++
 

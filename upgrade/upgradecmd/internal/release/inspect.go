@@ -68,7 +68,7 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 	}
 	defer file.Close()
 
-	// Complete the policy from the archive itself. Without a manifest, CheckHead decides whether one is required.
+	// Complete the policy from the archive itself. A policy must name a product, so "unknown" is the last resort.
 	policy.Product = cmp.Or(policy.Product, file.manifest().Product, "unknown")
 	policy.Program, policy.Platforms = file.serverBinary(cli.FlagText(s.Cmd, "program"), s.serverNames(policy.Product))
 
@@ -169,9 +169,9 @@ func (a *Archive) manifest() archive.Manifest {
 	return m
 }
 
-// serverBinary returns the name of the server binary in the archive, and the platforms that it is built for. The name
-// is programFlag, the value of --program. If that is empty, the name is detected from the usual names in servers.
-func (a *Archive) serverBinary(programFlag string, servers []string) (string, []archive.Platform) {
+// serverBinary returns the name of the server binary in the archive, and the platforms that it is built for.
+// programFlag is the value of --program. usualNames are the names under which servers look for their binary.
+func (a *Archive) serverBinary(programFlag string, usualNames []string) (string, []archive.Platform) {
 	platformsOf := map[string][]archive.Platform{}
 	for name := range a.Head.Sizes {
 		if platform, base, ok := platformIn(name); ok {
@@ -181,12 +181,13 @@ func (a *Archive) serverBinary(programFlag string, servers []string) (string, []
 
 	binary := programFlag
 	if binary == "" {
-		binary = detectServer(platformsOf, servers)
+		binary = detectServer(platformsOf, usualNames)
 	}
 
 	platforms := platformsOf[binary]
 	if platforms == nil {
-		// The archive has no such binary. Return all its platforms, so that CheckHead reports the binary as missing.
+		// The archive has no such binary. Return all the archive's platforms, so that the caller's check of them
+		// reports the binary as missing.
 		for _, others := range platformsOf {
 			platforms = append(platforms, others...)
 		}

@@ -20,14 +20,15 @@ func addKeyEnv(cmd *cobra.Command) {
 
 // readKeys returns the distinct keys from files and --key-env. It fails if there are none.
 func readKeys(ctx context.Context, s *Session, files []string) ([]archive.PrivateKey, error) {
-	sources := len(files)
+	// Count the given keys, because with several of them, a given password need not fit each one.
+	keysGiven := len(files)
 	if cli.FlagText(s.Cmd, "key-env") != "" {
-		sources++
+		keysGiven++
 	}
 
 	var keys []archive.PrivateKey
 	addKey := func(name, text string) error {
-		key, err := unlockKey(ctx, s, name, text, sources > 1)
+		key, err := unlockKey(ctx, s, name, text, keysGiven > 1)
 		if err != nil {
 			return err
 		}
@@ -101,14 +102,14 @@ func unlockKey(ctx context.Context, s *Session, name, text string, hasOtherKeys 
 		return archive.PrivateKey{}, err
 	}
 
-	// Try without a password first. With several keys, an unencrypted one is fine even if a password was given, which
-	// may be meant for another key.
 	s.Progress("reading the key")
+
+	// Accept an unencrypted key that is one of several, because a given password may be meant for another key.
 	if key, err := archive.ParsePrivateKey(text, ""); err == nil && hasOtherKeys {
 		return key, nil
 	}
 
-	// Try the given password, which is "" if there is none.
+	// Try the given password, or "" if none was given. A password for a single, unencrypted key is an error.
 	key, err := archive.ParsePrivateKey(text, password)
 	if !errors.Is(err, archive.ErrPassword) { // the key is unlocked, or no password would help
 		nameUnusableKey(err, name)

@@ -59,7 +59,7 @@ reject a binary whose version differs from the archive's.`)
 	}
 	_ = cmd.RegisterFlagCompletionFunc("format", cli.Fixed(string(archive.Zip), string(archive.TarGzip)))
 
-	cmd.ValidArgsFunction = nil
+	cmd.ValidArgsFunction = nil // the arguments are paths, so let the shell complete file names
 	cmd.RunE = t.Run(runPack)
 	return cmd
 }
@@ -191,8 +191,8 @@ func packText(s *Session, r *packResult, platforms []string, short bool) []strin
 		lines = append(lines, term.Wrap(v.Step("note", ""), "  ", term.Clean(note), v.Width)...)
 	}
 
-	// A signed archive has no warnings, because packKeys refuses to sign then.
-	if !r.Unsigned {
+	// The output ends with the next step: to install a signed archive, or to sign an unsigned one.
+	if !r.Unsigned { // there are no warnings to print, because pack does not sign an archive that has any
 		signed := "by " + strings.Join(r.Release.SignedBy, ", ") + ", " + screen.ValidText(r.Release.Manifest)
 		return append(lines, v.Step("signed", signed), "Install it:  "+v.Hint(cli.FileWord(r.File)))
 	}
@@ -258,21 +258,21 @@ func collectPackFiles(s *Session, config *archive.PackConfig, args []string, out
 	manifest.Product = cmp.Or(manifest.Product, collected.dist.Project)
 	manifest.Version = cmp.Or(manifest.Version, collected.dist.Version)
 
-	// Report a faulty argument first if the version is missing or a dist directory is given. The flags may then be
-	// incomplete only because that argument could not be read.
+	// A faulty argument can keep a dist directory from being read, leaving the product or version unset. Report the
+	// argument then, so that the user is not asked for a flag that is not needed.
 	reliesOnArgs := slices.ContainsFunc(args, publish.IsDist) || manifest.Version == ""
 	if argErr != nil && reliesOnArgs {
 		return nil, argErr
 	}
 
-	// Otherwise, an error in the flags takes precedence, and argErr is returned last.
+	// Report an error in the flags before any other faulty argument.
 	if err := requirePackFlags(s, manifest, out); err != nil {
 		return nil, err
 	}
 	if err := setExpiryAndFormat(s, config, out); err != nil {
 		return nil, err
 	}
-	return collected.left, argErr
+	return collected.left, argErr // the flags are valid, but an argument may still be faulty
 }
 
 // requirePackFlags returns an error for the first setting that is missing, and that only the short form could derive.

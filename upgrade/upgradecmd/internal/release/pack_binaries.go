@@ -45,8 +45,11 @@ func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, fi
 	manifest := &c.Manifest
 	defaultProduct := manifest.Product
 	probed := &probe{manifest: manifest, names: s.serverNames(defaultProduct)}
+
+	// Without --product, the product that a binary reports takes precedence over the default. Probing fills in only
+	// an empty product, so clear it.
 	if !s.Cmd.Flags().Changed("product") {
-		manifest.Product = "" // the product that a binary reports takes precedence over the default
+		manifest.Product = ""
 	}
 
 	builds, err := groupByPlatform(files)
@@ -61,7 +64,7 @@ func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, fi
 			return probed, err
 		}
 	}
-	manifest.Product = cmp.Or(manifest.Product, defaultProduct)
+	manifest.Product = cmp.Or(manifest.Product, defaultProduct) // the default applies if no binary has reported one
 
 	switch {
 	case manifest.Version == "": // no binary has reported one, and the probe's warnings and notes say why
@@ -76,7 +79,7 @@ func describeBinaries(ctx context.Context, s *Session, c *archive.PackConfig, fi
 	// In the archive, each platform's server binary is named after the product.
 	probed.names = []string{manifest.Product}
 	for _, b := range builds {
-		b.platform.Variant = probed.variant
+		b.platform.Variant = probed.variant // all platforms get the variant that a probed binary has reported
 		c.Files = append(c.Files, b.packFiles(manifest.Product)...)
 	}
 

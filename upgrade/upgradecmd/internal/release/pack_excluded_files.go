@@ -91,7 +91,8 @@ func (p *packer) exclusionReason(name string, info fs.FileInfo, open func() (io.
 		return "", fmt.Errorf("pack: read %s: %w", name, err)
 	case holdsSigningKey(start):
 		return "a secret key that signs releases", nil
-	case !strings.HasPrefix(name, "bin/") && holdsPrivateKey(start): // for TLS, SSH or OpenPGP; allowed under bin/
+	case !strings.HasPrefix(name, "bin/") && holdsPrivateKey(start):
+		// This is a key for TLS, SSH or OpenPGP. Files under bin/ are the release's programs, and are exempt.
 		return "a private key", nil
 	case isRelease(start):
 		return "an archive that pack made", nil

@@ -175,6 +175,7 @@ func (t *probe) queryVersion(ctx context.Context, f archive.PackFile) error {
 	defer r.Close()
 	name := path.Base(f.Name)
 
+	// A failure to make the copy is only a note, because it says nothing about the binary.
 	copied, err := os.CreateTemp("", "pack-*")
 	if err != nil {
 		return t.noteNotProbed(name, err)

@@ -41,7 +41,7 @@ to the highest number used.`)
 	f.String("notes-file", "", "release notes file (default: GoReleaser's changelog)")
 	f.String("archive-url", "", "additional base URL of the archives, such as a GitHub release")
 	addOffer(cmd, "stable, or beta for a pre-release")
-	cmd.ValidArgsFunction = nil
+	cmd.ValidArgsFunction = nil // the arguments are paths, so let the shell complete file names
 	cmd.RunE = t.Run(runPublish)
 	return cmd
 }
@@ -184,12 +184,12 @@ func feedText(v term.View, r feedResult, releases int, steps []step) []string {
 // directory. Releases are ordered by an increasing counter, which is derived from the version unless --counter is used.
 func runPublish(ctx context.Context, s *Session, args []string) error {
 	s.OnInterrupt("The feed is unchanged.")
-	release, result, err := draft(ctx, s, args)
+	candidate, result, err := draft(ctx, s, args)
 	if err != nil {
 		return refusePack(err)
 	}
 
-	config, err := publishConfig(ctx, s, release.Manifest.Version, &result)
+	config, err := publishConfig(ctx, s, candidate.Manifest.Version, &result)
 	if err != nil {
 		return err
 	}
@@ -199,17 +199,19 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 	}
 	defer folder.Close()
 
-	if needsChannel(folder, &release) {
+	if needsChannel(folder, &candidate) {
 		return cli.Usagef("%s may be a pre-release: "+
-			"pass --channel beta, or --channel stable to offer it to every server", term.Clean(release.Manifest.Version))
+			"pass --channel beta, or --channel stable to offer it to every server",
+			term.Clean(candidate.Manifest.Version))
 	}
 
 	s.Progress("packing and signing")
-	published, changed, err := folder.Add(ctx, release)
+	published, changed, err := folder.Add(ctx, candidate)
 	if err != nil {
 		return refusePack(err)
 	}
-	if changed {
+	if changed { // the release is new, or its notes or URLs have changed
+		// Save is called even after an interrupt, but the interrupt is then the error to report.
 		saveErr := cmp.Or(context.Cause(ctx), folder.Save())
 		if saveErr != nil {
 			return refusePack(saveErr)
@@ -217,7 +219,7 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 	}
 
 	result.Release = &published
-	steps := shipSteps(result.Files, filekind.Of(result.Files, release.Servers))
+	steps := shipSteps(result.Files, filekind.Of(result.Files, candidate.Servers))
 	for _, file := range published.Archives {
 		steps = append(steps, step{word: "archive", text: file.Path + ", " + term.SizeText(file.Size)})
 	}
