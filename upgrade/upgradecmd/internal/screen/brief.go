@@ -16,11 +16,10 @@ func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []
 	waves := wavesLines(v, s)
 	counts := countLines(v, s)
 
-	// Until the run has ended, the smallest possible table has priority over waves and tail. rowLines returns that
-	// table for a height of 0.
 	forWavesAndTail := height - len(head) - len(counts)
 	if !situation.Ended(s) {
-		forWavesAndTail -= len(rowLines(v, s, 0))
+		// The run has no result yet that would name failed members, so reserve space for the table of members.
+		forWavesAndTail -= len(rowLines(v, s, 0)) // a height of 0 gives the smallest table
 	}
 
 	// If waves and tail do not fit, drop the blank lines of tail first, and then paragraphs about the waves.

@@ -67,7 +67,7 @@ func briefProblems(v term.View, checks []api.Check) (lines []string) {
 			continue
 		}
 
-		// The heading names all members, and replaces that of CheckLines.
+		// CheckLines starts with a heading. Drop it in favor of head, which covers all members with this finding.
 		details := CheckLines(v, abridgeCheck(v, check))[1:]
 		lines = append(lines, term.Cut(head+verdict, v.Width))
 		lines = append(lines, details...)

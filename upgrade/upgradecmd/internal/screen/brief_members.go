@@ -66,6 +66,7 @@ func busyMembers(v term.View, s *api.Status, except []notable) []notable {
 
 	var busy []notable
 	for i, m := range s.Members {
+		// An idle cluster upgrades no member, whatever state the member has.
 		if situation.InFlight(m.State) && !situation.Idle(*s) && !listed[m.ID] {
 			busy = append(busy, notable{StatusMember: &s.Members[i], kind: "in flight", note: deref(m.Message)})
 		}

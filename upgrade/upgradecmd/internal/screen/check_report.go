@@ -28,6 +28,7 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 		lines = append(lines, checkedTable(v, r)...)
 	}
 
+	// The check of serving members says how many of them serve, so it is shown even if it has passed.
 	for _, c := range r.Checks {
 		if c.ID == api.CheckServing && c.Result == api.Pass {
 			lines = append(lines, term.Wrap("", "  ", ServerText(v, c.Title+" "+c.Seen), v.Width)...)
@@ -63,7 +64,8 @@ func checkedTable(v term.View, r api.CheckReport) []string {
 	for _, m := range r.Members {
 		row := []string{term.Clean(m.ID), term.Clean(m.Role), VersionText(m.Version)}
 		results := tallies[m.ID]
-		// A member that has not run its own checks gets dashes, unless another member has found a problem with it.
+
+		// A member has results to show if it has run its own checks, or if another member has found a problem with it.
 		if asked[m.ID] || results.warn > 0 || results.fail > 0 {
 			row = append(row, fmt.Sprint(results.pass), fmt.Sprint(results.warn), fmt.Sprint(results.fail))
 		} else {
@@ -104,15 +106,15 @@ func checkConclusion(v term.View, r api.CheckReport, file string) []string {
 	}
 
 	ready := "Ready."
-	if later := notAsked(r); len(later) > 0 {
-		ready = later.text(r)
+	if unchecked := notAsked(r); len(unchecked) > 0 { // these members have not run their own checks yet
+		ready = unchecked.text(r)
 	}
 	lines := term.Wrap("", "  ", ready+" Nothing was changed.", v.Width)
 
 	switch {
 	case file != "":
 		lines = append(lines, "Run it:  "+v.Hint(file))
-	case r.Archive != nil:
+	case r.Archive != nil: // no file was given, so the server already has the archive that it checked
 		lines = append(lines, "Run it:  "+v.Hint("start"))
 	}
 	return lines

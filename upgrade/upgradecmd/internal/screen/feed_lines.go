@@ -87,7 +87,7 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 	waiting := f.Waiting
 	download := f.Download
 	switch {
-	case waiting == nil:
+	case waiting == nil: // the server reports a wait unless it is about to install a release
 		return append(lines, labelled(v, "Updates", "an automatic download or update is about to start")...)
 	case waitsForProblem(f):
 		return lines // feedHead has already described the problem
@@ -100,6 +100,7 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 		return append(lines, labelled(v, "Updates", text)...)
 	}
 
+	// Any other wait needs no special label or text. It may hide a failed download, so that is shown first.
 	lines = append(lines, failedDownloadLines(v, f)...)
 	return append(lines, whyLines(v, "Updates", waiting)...)
 }

@@ -79,7 +79,8 @@ func SilentLines(v term.View, last *api.Status, silent time.Duration) []string {
 	}
 
 	if w := last.Waiting; w != nil && w.Reason == reasons.LeaderOnTrial {
-		// The run was waiting for the new leader to prove itself, so the member that has the turn has not restarted.
+		// w.Member was waiting for the new leader to prove itself. It has not restarted, so it needs no rollback.
+		// It still runs the old version, and can take over from a leader that hangs.
 		return []string{"The new leader may hang. Make sure that " + term.Clean(w.Member) + " runs, and can lead."}
 	}
 

@@ -29,7 +29,8 @@ func HistoryText(runs []tracking.Ending) []string {
 		if a := e.Analysis; a != nil {
 			lines = append(lines, "  canary "+verdictText(*a)+": "+term.Clean(situation.Comparison(*a)))
 
-			// Add the cause of the alarm, because a change on one route may not show in the comparison above.
+			// An alarm's cause, such as a change on one route, may not show in the figures above, so it gets a line.
+			// Only a verdict that is not final needs it: for a final one, Comparison has returned the cause itself.
 			if a.Verdict == tracking.VerdictDegraded && !a.Final {
 				lines = append(lines, "  "+term.Clean(a.Version+" "+a.Text))
 			}

@@ -127,15 +127,15 @@ func memberLines(v term.View, s *api.Status, limit int) []string {
 		return append(memberTable(v, s, members), messages(v, s, members)...)
 	}
 
-	tableLines, messageLines := divideMemberLines(v, s, limit)
-	shown, rest := fit(members, tableLines-1) // one line is the heading
+	tableHeight, maxNotes := divideMemberLines(v, s, limit)
+	shown, rest := fit(members, tableHeight-1) // one line is the heading
 	lines := memberTable(v, s, shown)
 	if len(rest) > 0 {
 		lines = append(lines, "   ... and "+restText(rest))
 	}
 
 	notes := messages(v, s, shown)
-	return append(lines, notes[:min(len(notes), messageLines)]...)
+	return append(lines, notes[:min(len(notes), maxNotes)]...)
 }
 
 // divideMemberLines divides limit lines between the table of members and their messages below it.

@@ -32,7 +32,7 @@ const (
 func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []string) {
 	column := stepCommentColumn(v, s, steps)
 
-	wrappedLocalStep := false // an earlier step for one member's machine has taken several lines
+	shownLocalComment := false // an earlier step for one member's machine has its comment below its command
 	for i, step := range steps {
 		label := stepLabel(s, steps, i, stepIndent)
 		command, text := stepText(v, s, step)
@@ -45,17 +45,17 @@ func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []stri
 			lines = append(lines, label+term.Pad(command, column)+stepCommentMark+text)
 		case stepFitsLine(v, len(command), text): // one line, with no space to align the comment
 			lines = append(lines, label+command+stepCommentMark+text)
-		case v.Brief && local && wrappedLocalStep:
-			// Omit this step. A brief screen has space for only one local step of several lines, and already has one.
+		case v.Brief && local && shownLocalComment:
+			// A brief screen has space for only one local step with a comment below it, so it omits this one.
 		case v.Brief && !conditional(s, step) && !partial(s, step):
-			// A brief screen omits the comment of a command that is safe to run without it.
+			// The command has no precondition or limitation to explain, so a brief screen omits its comment.
 			lines = append(lines, commandLines(v, label, command)...)
 		default:
-			// The comment goes below the command.
+			// The comment is needed, or the screen is not brief. The comment goes below the command.
 			const prefix = stepIndent + stepCommentMark
 			lines = slices.Concat(lines, commandLines(v, label, command), term.Wrap(prefix, prefix, text, v.Width))
 			if local {
-				wrappedLocalStep = true
+				shownLocalComment = true
 			}
 		}
 	}
@@ -181,8 +181,7 @@ func rescueLines(v term.View, s *api.Status) (lines []string) {
 	return lines
 }
 
-// watchSteps formats the advice in the live progress display: a required manual step and the recovery commands for a
-// member that hangs, or else the operator's options after canary analysis has paused the upgrade.
+// watchSteps formats the next steps that the live progress display suggests to the operator.
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	s.ObservedAt = v.Now // NeedsIntervention measures how long a wait has lasted up to this time
 
@@ -193,14 +192,16 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	narrow := v
 	narrow.Width = max(v.Width-1, 0)
 
-	// A truncated recovery command cannot be pasted, so point to its full text instead.
 	var steps []situation.Step
 	switch {
 	case v.Brief && anyCut(v, StepLines(narrow, &s, rescue)):
+		// The operator could not paste a truncated recovery command. The status command prints it in full.
 		steps = slices.Concat(manual, []situation.Step{{Text: "run status for the next steps"}})
-	case !v.Brief && anyCut(v, rescueLines(v, &s)): // the reporter has printed the full commands above the display
+	case !v.Brief && anyCut(v, rescueLines(v, &s)):
+		// A recovery command would be truncated here too, but the reporter has printed it in full above the display.
 		steps = slices.Concat(manual, []situation.Step{{Text: "see the command above"}})
-	case situation.Held(&s): // paused by canary analysis
+	case situation.Held(&s):
+		// Canary analysis has paused the upgrade, so the operator gets all options.
 		steps = sit.Next
 	default:
 		steps = slices.Concat(manual, rescue)

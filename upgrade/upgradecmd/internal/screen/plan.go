@@ -22,7 +22,7 @@ func PlanText(v term.View, p *api.PlanReport, file string) []string {
 		lines = append(lines, planTable(v, p)...)
 	}
 
-	// If the plan is not ready, a brief screen needs the space for the blocking checks.
+	// The details need space. A ready plan has it, as no blocking checks follow, and so has a screen that is not brief.
 	if p.Ready || !v.Brief {
 		lines = slices.Concat(lines, []string{""}, planWaves(v, p), planGates(v, p), planCost(v, p))
 	}
@@ -118,7 +118,7 @@ func planGates(v term.View, p *api.PlanReport) []string {
 
 	onTimeout := "the run fails"
 	toleratesFailures := p.Fleet && p.Waves != nil && p.Waves.Rollout.MaxFailures > 0
-	if toleratesFailures {
+	if toleratesFailures { // a timeout fails the member, but the run may go on
 		onTimeout = "it has failed"
 	}
 	limits := timeLimit + " a member (then: " + onTimeout + ")"

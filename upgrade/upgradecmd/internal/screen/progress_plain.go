@@ -26,7 +26,7 @@ type plainReporter struct {
 	latest       api.Status
 	ahead        time.Duration
 	last         time.Time // time of the last output
-	quarter      int64     // the last quarter of the upload reported, starting at 1
+	quarter      int64     // the quarter that the upload has reached, counted from 1; 0 before the upload
 	beat         time.Time // time of the last line about the upload
 	waiting      *tracking.Waiting
 	skewReported bool
@@ -160,8 +160,6 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 	defer r.mu.Unlock()
 	now := time.Now()
 
-	// r.quarter is the quarter of the upload in progress at the last call, counted from 1. r.beat is the time of the
-	// last line about the upload.
 	firstCall := r.quarter == 0
 	if firstCall {
 		r.quarter = 1
@@ -169,16 +167,16 @@ func (r *plainReporter) Sending(sent, total int64, to string) {
 		r.what = "uploading"
 		r.say("upload " + term.SizeText(total) + " to " + to)
 	}
-	if total <= 0 {
+	if total <= 0 { // without a size, there is no percentage to report
 		return
 	}
 
-	currentQuarter := sent*4/total + 1 // counted from 1, and 5 once everything is sent
+	reached := sent*4/total + 1 // the quarter in progress, counted from 1; 5 once everything is sent
 	switch {
-	case currentQuarter > r.quarter:
-		r.quarter = currentQuarter
+	case reached > r.quarter: // the upload has completed a quarter since the last call
+		r.quarter = reached
 		r.beat = now
-		r.say(fmt.Sprintf("upload %d%%", (currentQuarter-1)*25))
+		r.say(fmt.Sprintf("upload %d%%", (reached-1)*25))
 		if sent == total {
 			r.what = "staging"
 		}

@@ -230,10 +230,10 @@ func WatchLines(v term.View, s *api.Status) []string {
 		return briefScreen(v, s, head, tail, cmp.Or(v.Height, 24)-regionMargin-forOutageNotice)
 	}
 
-	// The members get the lines that remain, less one, but at least three.
 	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s))
 	limit := 0 // none, if the height is unknown
 	if v.Height > 0 {
+		// The members get the remaining lines, but at least three. One line stays free, which an outage notice can use.
 		limit = max(v.Height-regionMargin-len(lines)-len(tail)-1, 3)
 	}
 	return slices.Concat(lines, memberLines(v, s, limit), tail)

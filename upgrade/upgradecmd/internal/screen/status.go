@@ -24,6 +24,7 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 		head = append(head, "")
 	}
 
+	// The cluster counts as idle only if no rollback is about to start.
 	var parts statusParts
 	idle := situation.Idle(*s) && situation.PendingRollback(s) == nil
 	if idle || s.Run == nil {
@@ -43,6 +44,8 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 		return briefScreen(v, s, head, tail, screenRows(v))
 	}
 	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s), parts.members, tail)
+
+	// Adjacent sections may each bring a blank line. Keep only one of those.
 	bothBlank := func(a, b string) bool { return a == "" && b == "" }
 	return slices.CompactFunc(lines, bothBlank)
 }
@@ -171,7 +174,8 @@ func RunningText(s *api.Status) string {
 	running := slices.Sorted(maps.Keys(groups))
 
 	switch {
-	case len(running) == 0 && len(s.Members) == 1: // as with --member, where the others may respond
+	case len(running) == 0 && len(s.Members) == 1:
+		// The --member flag may have hidden other members that do respond, so the text names this one.
 		return term.Clean(s.Members[0].ID) + " is not responding"
 	case len(running) == 0:
 		return "No member is responding"

@@ -66,7 +66,7 @@ func runPlain(s *api.Status) string {
 		if result := deref(run.Result); result != "" {
 			pairs += "  result=" + term.Clean(result)
 		}
-	} else if !situation.CutOff(s) { // a member that cannot reach the record does not know the progress
+	} else if !situation.CutOff(s) { // the responding member can reach the run's record, and so knows the progress
 		pairs += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, skippedCount(s), s.Progress.Total)
 	}
 
@@ -169,6 +169,8 @@ func memberPlain(s *api.Status, m api.StatusMember, cannotRollBack bool) string 
 	if cannotRollBack {
 		line += "  can_go_back=false"
 	}
+
+	// Only a healthy member needs a reason for not serving. An unhealthy one already has healthy=false.
 	if reason := situation.NotServing(s, &m); reason != "" && m.Healthy {
 		line += "  not_serving=" + term.Clean(reason)
 	}

@@ -148,14 +148,14 @@ func Width(s string) int {
 // Pad appends spaces to s until it is n columns wide.
 func Pad(s string, n int) string { return s + strings.Repeat(" ", max(0, n-Width(s))) }
 
-// Cut truncates s to n columns, and marks the truncation with "...".
+// Cut truncates s to n columns, and marks the truncation with "...". If n is 0 or less, there is no limit.
 func Cut(s string, n int) string {
 	if n <= 0 || Width(s) <= n {
 		return s
 	}
 
 	mark := "..."
-	if n <= len(mark) {
+	if n <= len(mark) { // the mark would leave no space for text
 		mark = ""
 	}
 
@@ -181,7 +181,7 @@ func Cut(s string, n int) string {
 		}
 		kept.WriteRune(r)
 	}
-	return kept.String()
+	return kept.String() // s has ended before the columns did
 }
 
 // CutMiddle shortens a text without colours to n columns, and keeps both of its ends.
@@ -231,7 +231,7 @@ func Wrap(first, hang, text string, n int) []string {
 		blanks, word, rest = cutWord(rest)
 
 		fits := Width(line)+len(blanks)+Width(word) <= n
-		if fits || firstWord {
+		if fits || firstWord { // a break before the first word would leave the prefix alone on its line
 			line += blanks + word
 		} else {
 			lines = append(lines, line)
@@ -241,7 +241,7 @@ func Wrap(first, hang, text string, n int) []string {
 	}
 	lines = append(lines, strings.TrimRight(line, " "))
 
-	// The non-breaking spaces of Whole have served their purpose.
+	// The text may contain glue, a non-breaking space that keeps a command on one line. Print it as a normal space.
 	for i := range lines {
 		lines[i] = strings.ReplaceAll(lines[i], glue, " ")
 	}
