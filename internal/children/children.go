@@ -27,6 +27,9 @@ func Reap(pid int, killed func()) {
 	}
 
 	go func() {
+		// Wait closes the process's descriptor only if it succeeds. It fails if another goroutine has reaped pid.
+		defer p.Release()
+
 		state, err := p.Wait() // fails at once if pid is not a child
 		if err == nil && !state.Exited() {
 			killed()
