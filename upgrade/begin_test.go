@@ -79,6 +79,30 @@ func TestCountedOnce(t *testing.T) {
 	})
 }
 
+// Without automatic rollback, a binary on trial has no deadline. Probe still counts its start if an earlier release
+// was rolled back for crashes.
+func TestCountedWithoutAutoRollback(t *testing.T) {
+	t.Setenv(guard.BegunEnv, "")
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMachine(t)
+		m.Edit = func(c *Config) { c.StartLimit = -1 }
+		p := m.Boot()
+		Stage(t, p, "1.1.0")
+		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		<-p.Ended
+
+		probeOnly(m)
+		time.Sleep(2 * time.Hour)
+		synctest.Wait()
+
+		if got := m.Installed(); got != "1.1.0" {
+			t.Errorf("installed %s, want 1.1.0", got)
+		}
+	})
+}
+
 // A binary that hangs before Boot is rolled back at its deadline.
 func TestAutoRollbackOfHangBeforeBoot(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")

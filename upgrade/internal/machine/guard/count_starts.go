@@ -162,8 +162,10 @@ func (s *Started) countEarly() bool {
 		if s.countTrialStart() != nil {
 			return false
 		}
-		limit := state.Guard.Confirm
-		time.AfterFunc(limit, func() { s.startupTimeout(limit) })
+		if state.Guard != nil { // nil without automatic rollback
+			limit := state.Guard.Confirm
+			time.AfterFunc(limit, func() { s.startupTimeout(limit) })
+		}
 		return true
 
 	case journal.StartRollsBack:
