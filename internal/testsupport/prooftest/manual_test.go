@@ -107,6 +107,9 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}
 }
 
+const howToShorten = "remove repeats, internals and history, or change the library so that it needs less explaining; " +
+	"do not compress sentences, or move them to another page"
+
 // The part of the manual that users must read stays short. Code and table markup count as words.
 func TestGuidesAreShort(t *testing.T) {
 	for limit, patterns := range map[int][]string{
@@ -120,8 +123,35 @@ func TestGuidesAreShort(t *testing.T) {
 		}
 		t.Log(patterns, words)
 		if words > limit {
-			t.Errorf("%v: %d words, more than %d: move details to docs/reference", patterns, words, limit)
+			t.Errorf("%v: %d words, more than %d: %s", patterns, words, limit, howToShorten)
 		}
+	}
+}
+
+// The limit covers every page, generated ones too, so that moving text between pages does not satisfy it.
+func TestManualIsShort(t *testing.T) {
+	const limit = 60_000
+
+	words := 0
+	err := fs.WalkDir(os.DirFS("../../.."), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() && (name == ".git" || name == "bench") {
+			return fs.SkipDir
+		}
+		if path.Ext(name) == ".md" {
+			words += len(strings.Fields(read(t, name)))
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	t.Log(words, "words")
+	if words > limit {
+		t.Errorf("the manual has %d words, more than %d: %s", words, limit, howToShorten)
 	}
 }
 

@@ -29,8 +29,7 @@ var mayBeSkipped = []string{
 }
 
 // Each test and subtest that a step skipped has passed in another, unless it belongs to a later tier. Before a merge,
-// each row of docs/reference/proofs.md also has a test that has passed. A part of make proof covers only some of the
-// rows.
+// each promise also has a test that has passed. A part of make proof covers only some of the promises.
 func TestAllRan(t *testing.T) {
 	if *results == "" {
 		t.Skip("needs the results of .ci/run")
@@ -49,13 +48,9 @@ func TestAllRan(t *testing.T) {
 		all = append(all, f)
 	}
 	var required [][]string
-	for line := range strings.Lines(read(t, "docs/reference/proofs.md")) {
-		var row []string
-		for _, m := range named.FindAllStringSubmatch(line, -1) {
-			row = append(row, m[1]+"."+m[2])
-		}
-		if len(row) > 0 && tiertest.Selected() != tiertest.Proof {
-			required = append(required, row)
+	if tiertest.Selected() != tiertest.Proof {
+		for _, p := range readPromises(t) {
+			required = append(required, p.Tests)
 		}
 	}
 	missing, err := notPassed(io.MultiReader(all...), required, tiertest.Selected())
@@ -123,7 +118,7 @@ func TestNotPassed(t *testing.T) {
 	}
 }
 
-// Only make proof has to run a test of the proof tier, unless a row has no other test.
+// Only make proof has to run a test of the proof tier, unless a promise has no other test.
 func TestNotPassedByTier(t *testing.T) {
 	const events = `
 {"Action":"attr","Package":"a","Test":"TestLong","Key":"tier","Value":"ci"}

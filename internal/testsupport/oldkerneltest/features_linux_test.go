@@ -16,7 +16,7 @@ import (
 
 const (
 	root = "../../.."
-	page = "docs/reference/kernels.md"
+	list = "testdata/features.txt"
 )
 
 // systemCalls names the system call of each function of syscall and unix that is not simply its name in lower case.
@@ -48,15 +48,15 @@ type use struct {
 	asksFirst     bool // the file imports package privilege, or belongs to it
 }
 
-func TestPageListsEveryFeature(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, page))
+func TestEveryFeatureIsListed(t *testing.T) {
+	text, err := os.ReadFile(list)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, u := range libraryUses(t) {
 		if !strings.Contains(string(text), "`"+u.feature+"`") {
 			t.Errorf("%s uses %s: add it to %s with its first version, or to systemCalls if it has another name",
-				u.file, u.feature, page)
+				u.file, u.feature, list)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func usesOf(path string) (all []use, err error) {
 	return all, nil
 }
 
-// featureOf returns the name that the page has for what node uses, or "" if it uses nothing.
+// featureOf returns the name that the list has for what node uses, or "" if it uses nothing.
 func featureOf(node ast.Node) string {
 	call, isCall := node.(*ast.CallExpr)
 	if isCall {
