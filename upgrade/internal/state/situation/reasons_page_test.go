@@ -63,16 +63,56 @@ func generateReasons(t *testing.T) string {
 			page.WriteString(section.rest + "\n\n")
 		}
 
-		page.WriteString("| Reason | Seen as | Meaning | What to do |\n|---|---|---|---|\n")
-		for _, row := range section.rows {
-			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", row.name, row.places(t), row.first, row.advice(t))
-		}
-		page.WriteString("\n")
+		writeReasonTable(t, &page, section.rows)
 	}
 	return page.String()
 }
 
-// places returns where the reason appears, with how a wait ends and how severe a failure is according to the table.
+// writeReasonTable writes the table of one section. It states once where most of the reasons appear, and gives long
+// advice only for the first reason that has it.
+func writeReasonTable(t *testing.T, page *strings.Builder, rows []reasonComment) {
+	t.Helper()
+	const longAdvice = 7 // words; shorter advice is quicker to read than to look up
+
+	usual := usualPlaces(t, rows)
+	if usual != "" {
+		fmt.Fprintf(page, "Unless noted, seen as: %s.\n\n", usual)
+	}
+
+	page.WriteString("| Reason | Meaning | What to do |\n|---|---|---|\n")
+	firstWith := map[string]string{}
+	for _, row := range rows {
+		reason := "`" + row.name + "`"
+		if places := row.places(t); places != usual {
+			reason += ": " + places
+		}
+
+		advice := row.advice(t)
+		if first, repeated := firstWith[advice]; repeated {
+			advice = "Same as `" + first + "`."
+		} else if len(strings.Fields(advice)) >= longAdvice {
+			firstWith[advice] = row.name
+		}
+		fmt.Fprintf(page, "| %s | %s | %s |\n", reason, row.first, advice)
+	}
+	page.WriteString("\n")
+}
+
+// usualPlaces returns the places that more than half of rows share, or "" if there are none.
+func usualPlaces(t *testing.T, rows []reasonComment) string {
+	t.Helper()
+	count := map[string]int{}
+	for _, row := range rows {
+		places := row.places(t)
+		count[places]++
+		if count[places] > len(rows)/2 {
+			return places
+		}
+	}
+	return ""
+}
+
+// places returns where the reason appears, with how a wait ends and which failures are not critical.
 func (c reasonComment) places(t *testing.T) string {
 	t.Helper()
 	reason := ReasonOf(c.name)
@@ -104,8 +144,6 @@ func (c reasonComment) places(t *testing.T) string {
 		qualify("failure", "no alert")
 	case reason.Contained:
 		qualify("failure", string(Warning))
-	case slices.Contains(places, "failure"):
-		qualify("failure", string(Critical))
 	}
 	return strings.Join(places, ", ")
 }
