@@ -77,7 +77,7 @@ func countOwnPassedChecks(checks []api.Check) map[string]int {
 // checkedRemotely reports whether one member performs the check id about another. Its result therefore does not show
 // that the other member has checked its own machine.
 func checkedRemotely(id string) bool {
-	return slices.Contains([]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}, id)
+	return slices.Contains([]string{api.CheckServerReady, "journal", api.CheckCertificate, api.CheckOlder}, id)
 }
 
 // pace returns how long a watch pauses after receiving s, to limit the load on large clusters.

@@ -24,7 +24,7 @@ import (
 )
 
 // FailedBefore is the ID of the check that the new binary has not already been rolled back on this machine.
-const FailedBefore = "failed-before"
+const FailedBefore = api.CheckFailedBefore
 
 // Limit is the default time limit of a check. It keeps a dead network file system from blocking the report, and is long
 // enough for a busy machine. After one check has reached it, the remaining ones get shortLimit.
@@ -38,9 +38,9 @@ const (
 	Container   = "container"
 	FailedStart = "failed-start"
 	Enabled     = "upgrades-enabled"
-	NextUpgrade = "next-upgrade"
+	NextUpgrade = api.CheckNextUpgrade
 	InPackage   = "binary-in-package"
-	Withdrawn   = "archive-withdrawn"
+	Withdrawn   = api.CheckWithdrawn
 	Starts      = "new-program-starts"
 	Restarts    = "restart-method"
 )

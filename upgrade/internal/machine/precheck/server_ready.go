@@ -1,9 +1,13 @@
 package precheck
 
-import "context"
+import (
+	"context"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
 
 // ServerReady is the ID of the check that the server is healthy before its upgrade.
-const ServerReady = "server-ready"
+const ServerReady = api.CheckServerReady
 
 // serverReady checks that the application reports itself ready. Operators can skip it to install a release that fixes
 // the problem.

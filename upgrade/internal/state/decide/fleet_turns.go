@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // In a fleet no member is indispensable, so these rules replace those of a cluster:
@@ -26,7 +27,7 @@ import (
 const sharedStoreTimeout = 2 * time.Minute
 
 // checkReady is the ID of the check that asks the application whether it is ready.
-const checkReady = "server-ready"
+const checkReady = api.CheckServerReady
 
 // unready reports whether a fleet member must become ready before it takes part in the run. A member that is too old
 // for the shared data is exempt, because it never would.

@@ -23,9 +23,9 @@ const (
 	// File is the verb that installs an archive.
 	File = "FILE"
 
-	failedBefore = "failed-before" // the check that refuses a binary which was rolled back
-	serverReady  = "server-ready"
-	nextUpgrade  = "next-upgrade"
+	failedBefore = api.CheckFailedBefore // the check that refuses a binary which was rolled back
+	serverReady  = api.CheckServerReady
+	nextUpgrade  = api.CheckNextUpgrade
 	restoreCopy  = "roll back with the copy of the data; later writes are set aside"
 	cancelFirst  = "stop the run, so that a fixed release can be installed"
 	maxLocal     = 3 // maximum number of machines for which a local command is suggested
