@@ -2,7 +2,6 @@ package upgrade_test
 
 import (
 	"context"
-	"fmt"
 	"log"
 	"net/http"
 	"os"
@@ -36,37 +35,52 @@ func serve(ctx context.Context) error {
 	if err != nil {
 		log.Print(err) // the server can still serve, but cannot upgrade itself
 	}
-	defer started.AskedToEndBy(ctx)() // an exit after SIGTERM does not count as a crash
+	stopWatching := started.AskedToEndBy(ctx) // an exit after SIGTERM does not count as a crash
+	defer stopWatching()
+
 	sockets, err := restart.New(restart.Config{AcceptWhenReady: true})
 	if err != nil {
 		return err
 	}
-	l, err := sockets.Listen(ctx, "tcp", "127.0.0.1:8080") // instead of net.Listen
+	listener, err := sockets.Listen(ctx, "tcp", "127.0.0.1:8080") // instead of net.Listen
+	if err != nil {
+		return err
+	}
+
+	// Open your data after this call, so that a rollback in the meantime keeps the sockets.
+	started.LeavesBy(sockets.Exec())
+
+	orchestrator, err := newOrchestrator(started, sockets)
+	if err != nil {
+		return err
+	}
+	api, err := httpapi.New(httpapi.Config{Upgrader: orchestrator, Authorize: allowed, Draining: sockets.Draining})
 	if err != nil {
 		return err
 	}
 	mux := http.NewServeMux() // add your own routes here
-	o, err := upgrades(mux, started, sockets)
-	if err != nil {
-		return err
-	}
+	mux.Handle("/api/v3/", api)
+
 	server := &http.Server{Handler: mux}
-	if err := sockets.Attach(server); err != nil { // before Serve
+	if err := sockets.Attach(server); err != nil { // after your middleware is applied, and before Serve
 		return err
 	}
-	go server.Serve(l)
+	go server.Serve(listener)
+
+	// Run performs this server's part in upgrades. Wait for it before main returns: a restart may be in progress.
 	ended := make(chan error, 1)
-	go func() { ended <- o.Run(ctx) }() // performs this server's part in upgrades
-	sockets.Ready()                     // start accepting clients
+	go func() { ended <- orchestrator.Run(ctx) }()
+	sockets.Ready() // start accepting clients
 	if err := <-ended; err != nil {
 		return err // the server cannot continue, so exit with a nonzero status
 	}
+
 	last, stop := context.WithTimeout(context.Background(), 10*time.Second)
 	defer stop()
 	return server.Shutdown(last)
 }
 
-func upgrades(mux *http.ServeMux, started *upgrade.Started, sockets *restart.Sockets) (*upgrade.Orchestrator, error) {
+func newOrchestrator(started *upgrade.Started, sockets *restart.Sockets) (*upgrade.Orchestrator, error) {
 	key, err := archive.ReadPublicKey("/etc/app/release.pub")
 	if err != nil {
 		return nil, err
@@ -79,7 +93,10 @@ func upgrades(mux *http.ServeMux, started *upgrade.Started, sockets *restart.Soc
 	if err != nil {
 		return nil, err
 	}
-	o, err := upgrade.New(upgrade.Config{
+
+	// If your server has its own graceful stop, also set Stop to sockets.AttachStop(stop), and call that at SIGTERM.
+	// With a restart method that does not come from sockets, copy Traffic from sockets.Exec() for canary analysis.
+	return upgrade.New(upgrade.Config{
 		Started:  started,
 		Archives: archives,
 		Cluster:  cluster.Single("app", "http://127.0.0.1:8080"),
@@ -88,14 +105,6 @@ func upgrades(mux *http.ServeMux, started *upgrade.Started, sockets *restart.Soc
 		Drain:    sockets.Drain,
 		Keys:     []archive.PublicKey{key},
 	})
-	if err != nil {
-		return nil, err
-	}
-	api, err := httpapi.New(httpapi.Config{Upgrader: o, Authorize: allowed, Draining: sockets.Draining})
-	if err == nil {
-		mux.Handle("/api/v3/", api)
-	}
-	return o, err
 }
 
 // allowed is the application's authorization. This one permits only reading.
@@ -104,14 +113,4 @@ func allowed(_ *http.Request, right httpapi.Right) error {
 		return nil
 	}
 	return httpapi.ErrUnauthenticated
-}
-
-// A Refusal has a machine-readable reason and a message for people.
-func ExampleRefusal() {
-	var err error = &upgrade.Refusal{
-		Kind: upgrade.Conflict, Reason: "AlreadyStaged",
-		Message: "app 1.1.0 is staged already", Remedy: "start it, or unstage it first",
-	}
-	fmt.Println(err)
-	// Output: AlreadyStaged: app 1.1.0 is staged already
 }

@@ -1,5 +1,5 @@
 // Command etcdkv is a key-value server that embeds etcd and upgrades itself, one member at a time. Try "go run . demo".
-// docs/reference/backends.md walks through it.
+// docs/reference/backends.md lists its limits. In your own server, leave out exitAfterDemo and withDemoFault.
 //
 //	main.go                                the wiring
 //	store.go, membership.go, replica.go    the adapters

@@ -6,11 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/deptest"
 )
-
-const page = "../../docs/reference/backends.md"
 
 // The server imports only public packages, and beside the adapters only main.go knows the library.
 func TestWiring(t *testing.T) {
@@ -24,13 +21,6 @@ func TestWiring(t *testing.T) {
 				t.Errorf("%s imports %s", f.Name, path)
 			}
 		}
-	}
-
-	if !showtest.Wiring(t, "main.go", page, "main", "must") {
-		t.Errorf("%s does not show the wiring", page)
-	}
-	if !showtest.Wiring(t, "replica.go", page, "checksum") {
-		t.Errorf("%s does not show the checksum", page)
 	}
 }
 

@@ -19,7 +19,7 @@
 //	dnsd upgrade keygen --out release     # once: the key that signs releases
 //	dnsd upgrade dnsd-1.1.0.zip           # check, stage, start and watch
 //
-// docs/reference/recipes.md has recipes for UDP, plain TCP, gRPC and frameworks.
+// The examples cover UDP, plain TCP, workers and frameworks. docs/reference/recipes.md adds gRPC and QUIC.
 //
 // # Steps of a restart
 //

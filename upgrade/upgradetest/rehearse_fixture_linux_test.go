@@ -16,7 +16,8 @@ import (
 )
 
 // A project is an author's Git repository with testdata/ledger in the subdirectory "server", tagged v1.0.0.
-// The ledger requires signatures of two keys: a Go literal, and the embedded file release.pub.
+// The ledger requires signatures of two keys: a Go literal, and the embedded file release.pub. Its TestUpgrade is
+// the example of Rehearse.
 type project struct {
 	t         *testing.T
 	dir       string // of the module
@@ -50,6 +51,8 @@ func newProject(t *testing.T, testsPath string) *project {
 	p := &project{t: t, dir: filepath.Join(t.TempDir(), "server"), firstKey: newKey(t).Public().String(),
 		testsPath: testsPath}
 	must(t, os.CopyFS(p.dir, os.DirFS("testdata/ledger")))
+	asTest := strings.NewReplacer("package upgradetest_test", "package main", "testUpgrade", "TestUpgrade")
+	p.write("upgrade_test.go", asTest.Replace(readFile(t, "example_rehearse_test.go")))
 	library, err := filepath.Abs("../..")
 	must(t, err)
 	p.write("go.mod", strings.Replace(readFile(t, "../../go.mod"), deptest.Module, "example.com/ledger", 1)+

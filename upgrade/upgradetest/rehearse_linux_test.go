@@ -174,12 +174,3 @@ func testBinaries(t *testing.T, p *project, with func(flaw string) upgradetest.R
 		}
 	})
 }
-
-// The example in the manual is the test that TestRehearse runs.
-func TestRehearseManual(t *testing.T) {
-	_, code, _ := strings.Cut(readFile(t, "../../docs/reference/testing.md"), "```go\n")
-	code, _, _ = strings.Cut(code, "```")
-	if code == "" || !strings.Contains(readFile(t, "testdata/ledger/upgrade_test.go"), code) {
-		t.Errorf("testdata/ledger/upgrade_test.go lacks the example of docs/reference/testing.md:\n%s", code)
-	}
-}

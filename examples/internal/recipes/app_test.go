@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package recipes
 
 import (
 	"flag"
@@ -41,7 +41,12 @@ const (
 )
 
 var build = sync.OnceValues(func() (*linktest.Binary, error) {
-	binary, err := linktest.Link(".", nil, "main.version", "main.flaw")
+	overlay, err := overlayExamples(made)
+	if err != nil {
+		return nil, err
+	}
+	env := []string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " " + overlay}
+	binary, err := linktest.Link("./"+appDir, env, "main.version", "main.flaw")
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package recipes
 
 import (
 	"bufio"
@@ -247,24 +247,6 @@ func TestTwoListeners(t *testing.T) {
 	for line := range strings.Lines(s.ServerLog()) {
 		if !strings.Contains(line, `"component":"upgrade"`) {
 			t.Errorf("not from the application's logger: %s", line)
-		}
-	}
-}
-
-// The recipes of the manual that need no other module are those that are tested here.
-func TestManual(t *testing.T) {
-	page, err1 := os.ReadFile("../../../docs/reference/recipes.md")
-	source, err2 := os.ReadFile("recipes.go")
-	if err1 != nil || err2 != nil {
-		t.Fatal(err1, err2)
-	}
-	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
-	for _, title := range []string{"UDP", "Plain TCP", "Workers", "Reporting UDP queries",
-		"One server on two listeners", "Other command lines", "Logging"} {
-		_, code, _ := strings.Cut(string(page), "\n### "+title+"\n")
-		_, code, _ = strings.Cut(code, "```go\n")
-		if code, _, _ = strings.Cut(code, "```"); code == "" || !strings.Contains(words(string(source)), words(code)) {
-			t.Errorf("recipes.go does not have the recipe %s:\n%s", title, code)
 		}
 	}
 }

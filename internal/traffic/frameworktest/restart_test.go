@@ -8,27 +8,11 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/status"
 
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
-
-// endAtDraining returns an interceptor that ends every stream when sockets drains, like the one in the manual.
-func endAtDraining(sockets *restart.Sockets) grpc.StreamServerInterceptor {
-	return func(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-		done := make(chan error, 1)
-		go func() { done <- next(srv, s) }()
-		select {
-		case err := <-done:
-			return err
-		case <-sockets.Draining():
-			return status.Error(codes.Unavailable, "the server restarts")
-		}
-	}
-}
 
 // openStream serves gRPC through net/http on sockets, and opens an endless stream. It returns the result of each read.
 func openStream(t *testing.T, sockets *restart.Sockets, options ...grpc.ServerOption) (received <-chan error) {

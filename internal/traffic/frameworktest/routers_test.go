@@ -2,8 +2,6 @@ package frameworktest
 
 import (
 	"net/http"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -100,20 +98,5 @@ func TestPatternsOfOneShapeShareARoute(t *testing.T) {
 	byName, _ := s.send(t, "GET /items/pen")
 	if byID, _ := s.send(t, "GET /items/7"); byID != byName {
 		t.Errorf("%q and %q", byID, byName)
-	}
-}
-
-func TestManualHasTheTestedRecipes(t *testing.T) {
-	manual, _ := os.ReadFile("../../../docs/reference/recipes.md")
-	source, _ := os.ReadFile("routers_test.go")
-	block := regexp.MustCompile("(?s)## Router patterns.*?```go\n(.*?)```").FindSubmatch(manual)
-	if block == nil {
-		t.Fatal("the manual has no recipes")
-	}
-	flat := func(code string) string { return strings.Join(strings.Fields(code), " ") }
-	for recipe := range strings.SplitSeq(string(block[1]), "\n\n") {
-		if !strings.Contains(flat(string(source)), flat(recipe)) {
-			t.Errorf("not tested:\n%s", recipe)
-		}
 	}
 }

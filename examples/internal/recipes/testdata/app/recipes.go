@@ -5,17 +5,13 @@ package main
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"errors"
 	"flag"
 	"fmt"
-	"log"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 	"time"
 
@@ -23,7 +19,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/upgrade/daemon"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // answer returns the reply to a query. It is slow on purpose, so that queries are in flight during a restart.
@@ -32,54 +27,12 @@ func answer(query []byte) []byte {
 	return fmt.Appendf(nil, "%s %s\n", query, version)
 }
 
-func serveUDP(self *daemon.Server, addr string) {
-	pc, err := self.ListenPacket("udp", addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-
-	self.Add(func() error {
-		var answering sync.WaitGroup
-		defer answering.Wait()
-		for {
-			query := make([]byte, 1500)
-			n, from, err := pc.ReadFrom(query)
-			if err != nil {
-				return err
-			}
-			answering.Go(func() {
-				done := self.Request("query") // for canary analysis
-				_, err := pc.WriteTo(answer(query[:n]), from)
-				done(err)
-			})
-		}
-	}, func(context.Context) error { return pc.SetReadDeadline(time.Now()) }) // Close would keep the answers from going out
-}
-
 func handle(c net.Conn) {
 	defer c.Close()
 	lines := bufio.NewScanner(c)
 	for lines.Scan() {
 		c.Write(answer(lines.Bytes()))
 	}
-}
-
-func serveTCP(self *daemon.Server, addr string) {
-	self.Restart.CloseAfter = time.Second
-	l, err := self.Listen("tcp", addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-
-	self.Add(func() error {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return err
-			}
-			go handle(c)
-		}
-	}, func(context.Context) error { return l.Close() })
 }
 
 // A queue has the methods of River's client. It is always in the middle of a job.
@@ -101,20 +54,6 @@ func (q queue) Stop(context.Context) error {
 }
 
 func (q queue) Stopped() <-chan struct{} { return q.stopped }
-
-func work(self *daemon.Server) {
-	client := queue{stopping: make(chan struct{}), stopped: make(chan struct{})}
-
-	self.Upgrade.StopTimeout = 5 * time.Minute // above the longest job
-	self.ShutdownTimeout = 5 * time.Minute
-	self.Add(func() error {
-		if err := client.Start(context.Background()); err != nil { // cancelling this context would abort the jobs
-			return err
-		}
-		<-client.Stopped() // Start does not block
-		return nil
-	}, client.Stop)
-}
 
 // besideHTTPServer serves UDP beside an HTTP server of package httpserver. Its Stop closes the socket,
 // as the Shutdown of a DNS server does, and the listener of the HTTP server too.
@@ -181,17 +120,9 @@ func underFramework(self *daemon.Server, addr string) error {
 
 // serveInFramework is the framework's command "serve".
 func serveInFramework(self *daemon.Server, addr string) error {
-	listener, err := self.Listen("tcp", addr)
+	srv := &http.Server{Addr: addr, Handler: http.HandlerFunc(serveHTTP)}
+	listener, err := beforeServe(self, srv)
 	if err != nil {
-		return err
-	}
-
-	srv := &http.Server{Handler: http.HandlerFunc(serveHTTP)}
-	self.OnStop(func(ctx context.Context) error {
-		defer listener.Close()
-		return srv.Shutdown(ctx)
-	})
-	if err := errors.Join(self.Sockets.Attach(srv), self.Start()); err != nil {
 		return err
 	}
 
@@ -208,30 +139,10 @@ func twoListeners(addr, plainAddr string) {
 	flag.Bool("debug", false, "a flag of the application")
 	flag.Parse()
 	if flag.Arg(0) == "upgrade" {
-		root := &cobra.Command{Use: "app", SilenceUsage: true}
-		root.AddCommand(self.Command())
-		root.SetArgs(flag.Args())
-		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-		defer stop()
-		os.Exit(upgradecmd.Execute(ctx, root))
+		os.Exit(runUpgradeCommand(self, flag.Args()))
 	}
 
-	logFile := os.Stdout
-	self.Upgrade.Logger = slog.New(slog.NewJSONHandler(logFile, nil)).With("component", "upgrade")
+	logAsJSON(self)
 	configure(&self.Upgrade)
-
-	srv := &http.Server{Addr: addr, Handler: http.HandlerFunc(serveHTTP)}
-	if err := self.Boot(); err != nil {
-		log.Fatal(err)
-	}
-	plain, err := self.Sockets.Listen(context.Background(), "tcp", plainAddr)
-	if err != nil {
-		log.Fatal(err)
-	}
-
-	srv.TLSConfig = &tls.Config{NextProtos: []string{"h2", "http/1.1"}} // or else Serve may turn HTTP/2 off
-	self.Serving = func() error { go srv.Serve(plain); return nil }
-	if err := self.ListenAndServeTLS(srv, "cert.pem", "key.pem"); err != nil {
-		log.Fatal(err)
-	}
+	must(serveTLSAndPlain(self, &http.Server{Addr: addr, Handler: http.HandlerFunc(serveHTTP)}, plainAddr))
 }
