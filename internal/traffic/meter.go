@@ -168,6 +168,8 @@ func (m *Meter) Merge(replacements map[string]string) {
 // Watch makes the Meter count every request a second time, in view v, by the fixed routes of another process. This
 // makes the counts comparable with that process's baseline. It replaces any earlier routes of v; an empty list disables
 // the view.
+//
+// These routes are found without the router's pattern, because the router may be what the release has broken.
 func (m *Meter) Watch(v View, watched Routes) {
 	if m.off() {
 		return

@@ -168,7 +168,7 @@ func nextMixed(v *decide.View, stored journal.Mixed, running archive.Digest) jou
 }
 
 // postponeSnapshots refuses the replica's snapshots, for at most limits.MaxSnapshotDelay, while one could make a wrong
-// state permanent. Otherwise it allows them again.
+// state permanent. Otherwise it allows them again. The limit keeps a paused run from filling the disk with the log.
 func (m *Monitor) postponeSnapshots() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

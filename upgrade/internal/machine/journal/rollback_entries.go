@@ -16,9 +16,12 @@ type Rollback struct {
 	From     archive.Digest `json:"from"` // the newer binary
 	Analysis Analysis       `json:"analysis,omitzero"`
 
-	Compares bool              `json:"compares,omitempty"`  // the replica is compared with those of the newer version
-	Results  json.RawMessage   `json:"results,omitempty"`   // the replica.Results of From, if Compares is set
-	NoReturn reversal.Obstacle `json:"no_return,omitempty"` // why the member must not return to From
+	Compares bool            `json:"compares,omitempty"` // the replica is compared with those of the newer version
+	Results  json.RawMessage `json:"results,omitempty"`  // the replica.Results of From, if Compares is set
+
+	// NoReturn is why the member must not return to From. From decides that, because it knows its alarms and the
+	// operator's options. The restored binary may crash before it reaches the record.
+	NoReturn reversal.Obstacle `json:"no_return,omitempty"`
 }
 
 // A LocalRollback is a rollback that this machine has performed without a run.

@@ -15,6 +15,9 @@ import (
 // FleetState.Outcomes to its journal, and writes back the entries that the record lacks. A rollback that is known only
 // from such an entry bars its release from installation, but makes no member roll back. A later installation of the
 // release replaces the entry.
+//
+// The entries go to the run rather than the reports, because a new machine reads no reports. They move no member,
+// because they may come from one that was unreachable and is out of date.
 
 // maxOutcomes is the number of releases whose outcome a fleet remembers.
 const maxOutcomes = 16

@@ -141,7 +141,8 @@ func (v *View) skipsForReturns(was, next tracking.Turn) bool {
 }
 
 // keepsReturning reports whether leadership has come back so often to the member of t, in this turn or before an
-// operator resumed the run, that the leader's trial gets no further election.
+// operator resumed the run, that the leader's trial gets no further election. The application may be moving leadership
+// itself.
 func (v *View) keepsReturning(t tracking.Turn) bool {
 	const asLeader = true
 	return t.Returns >= limits.MaxLeadershipReturns || v.heldBefore(asLeader)
