@@ -29,7 +29,7 @@ restarts wait for it, and end if it fails.
 
 With --installed, each member starts the binary that a package has put at its
 path, unless it already runs it. No signature is checked, so each server must
-have PRODUCT_NO_UPGRADE set.`+"\n\n"+outageHelp)
+have PRODUCT_NO_UPGRADE set.`+"\n\n"+watchHelp+"\n\n"+outageHelp)
 	cmd.Flags().Bool("watch", false, "wait until the restart finishes or fails")
 	cmd.Flags().Bool("installed", false, "start the binary that a package has installed")
 	cmd.Flags().Bool("allow-downgrade", false, "with --installed, accept an older version")
@@ -41,7 +41,7 @@ have PRODUCT_NO_UPGRADE set.`+"\n\n"+outageHelp)
 }
 
 // runRestart implements the restart command. After confirmation, it begins a rolling restart of the members named in
-// args, or of all, and with --watch waits for its end.
+// args, or of all, and may wait for its end.
 func runRestart(ctx context.Context, s *session, args []string) error {
 	opts, err := s.restartOptions(args)
 	if err != nil {
@@ -75,10 +75,10 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 	}
 	s.done("restart", "of "+who+" has begun", map[string]any{"restart": now.RollingRestart.ID})
 
-	if flagBool(s.cmd, "watch") {
+	if s.waitsForResult() {
 		return s.watchRestart(ctx, c, now)
 	}
-	s.printWatchHint()
+	s.printUnfinished("restart")
 	return nil
 }
 

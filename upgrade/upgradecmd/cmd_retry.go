@@ -18,10 +18,9 @@ func (t *tree) retry() *cobra.Command {
 	cmd := leaf("retry", "Retry a failed upgrade",
 		`Restart the failed upgrade with the staged archive. Upgraded members are
 skipped, and all others are checked first. --forget excludes a permanently
-removed member, even from a running upgrade that is waiting for it. The command
-returns immediately unless --watch is set.
+removed member, even from a running upgrade that is waiting for it.
 
-`+outageHelp)
+`+watchHelp+"\n\n"+outageHelp)
 	t.addWatchFlags(cmd)
 	cmd.RunE = t.verb(jsonLines, runRetry)
 	return cmd

@@ -18,7 +18,7 @@ func (t *tree) rollback() *cobra.Command {
 	cmd := leaf("rollback", "Roll back to the previous version",
 		`Roll back, after confirmation, to the previous version that ran on all members.
 A rollback follows the rules of an upgrade: one member at a time or in waves,
-the leader last. The command returns immediately unless --watch is set.
+the leader last.
 
 The rollback target is kept until "commit", or until another version has run on
 all members that were not excluded. A release that stopped halfway is never the
@@ -40,7 +40,7 @@ pre-upgrade copy. The current data is set aside until the next commit.
 During an upgrade, --now cancels it and the server then starts the rollback. Any
 member accepts the request, and the command need not keep running.
 
-`+outageHelp)
+`+watchHelp+"\n\n"+outageHelp)
 	t.addWatchFlags(cmd)
 	cmd.RunE = t.verb(jsonLines, runRollback)
 	return cmd

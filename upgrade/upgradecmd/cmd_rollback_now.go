@@ -37,8 +37,8 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	fields := map[string]any{"run": id, "to": pending.To, "cancels": before.Run.ID}
 	s.done("back", screen.PendingRollbackText(&before), fields)
 	s.printText(func(v term.View) []string { return screen.HeldUpLines(v, &before) })
-	if !flagBool(s.cmd, "watch") {
-		s.printWatchHint()
+	if !s.waitsForResult() {
+		s.printUnfinished("rollback")
 		return nil
 	}
 

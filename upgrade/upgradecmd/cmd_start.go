@@ -16,11 +16,10 @@ import (
 
 func (t *tree) start() *cobra.Command {
 	cmd := leaf("start", "Start the upgrade to the staged archive",
-		`Start the upgrade to the staged archive. The upgrade runs on the server, and the
-command returns immediately unless --watch is set. Starting an upgrade that is
-in progress has no effect.
+		`Start the upgrade to the staged archive. The upgrade runs on the server.
+Starting an upgrade that is in progress has no effect.
 
-`+outageHelp)
+`+watchHelp+"\n\n"+outageHelp)
 	cmd.Aliases = []string{"run"}
 	t.addWatchFlags(cmd)
 	cmd.RunE = t.verb(jsonLines, runStart)
@@ -28,7 +27,7 @@ in progress has no effect.
 }
 
 // runStart implements the start command, which begins the upgrade to the uploaded release. It first warns of a
-// downgrade or a risky restart, and with --watch waits for the result.
+// downgrade or a risky restart, and may wait for the result.
 func runStart(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("start takes no arguments; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))
@@ -45,7 +44,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 
-	if flagBool(s.cmd, "watch") {
+	if s.waitsForResult() {
 		return s.startAndWatch(ctx, c)
 	}
 
@@ -65,7 +64,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 		return nil
 	}
 	s.reportStarted(before)
-	s.printWatchHint()
+	s.printUnfinished("upgrade")
 	return nil
 }
 

@@ -31,7 +31,7 @@ func (t *tree) addWatchFlags(cmd *cobra.Command) {
 	addAll(cmd)
 }
 
-// startFollowUp starts the retry or rollback that next describes, and with --watch waits for it to end. before is the
+// startFollowUp starts the retry or rollback that next describes, and may wait for it to end. before is the
 // status from before the request.
 func (s *session) startFollowUp(ctx context.Context, c client, before api.Status, next followUp) error {
 	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
@@ -56,7 +56,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	}
 
 	run := next.newRun(id, before.Run) // a description derived from the previous run
-	if flagBool(s.cmd, "watch") {
+	if s.waitsForResult() {
 		return s.watchFollowUp(ctx, c, before, run, next.moves)
 	}
 
@@ -64,7 +64,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	run.StartedBy = ""
 	run.Plan = ""
 	s.reportRun(run, next.moves, &before)
-	s.printWatchHint()
+	s.printUnfinished(situation.Kind(run))
 	return nil
 }
 
@@ -111,10 +111,10 @@ func withDefaultRemedy(err error, remedy string) error {
 	return &amended
 }
 
-// joinExistingRun reports that nothing was started, because the run in before is in progress or has finished. With
-// --watch, it waits for the result of that run.
+// joinExistingRun reports that nothing was started, because the run in before is in progress or has finished. If
+// the command watches, it waits for the result of that run.
 func (s *session) joinExistingRun(ctx context.Context, c client, before api.Status) error {
-	watches := flagBool(s.cmd, "watch")
+	watches := s.waitsForResult()
 	w := &watch{s: s, c: c, last: before}
 	if watches && situation.Working(&before) {
 		s.warnBegun(&before)
@@ -122,7 +122,7 @@ func (s *session) joinExistingRun(ctx context.Context, c client, before api.Stat
 		return w.toEnd(ctx)
 	}
 
-	// From here on, either the run has finished or --watch is not set.
+	// From here on, either the run has finished or the command does not watch.
 	s.reportExistingRun(&before)
 	if situation.Further(&before) { // a rollback has finished, and members keep an even older version
 		s.printText(func(v term.View) []string { return furtherLines(v, &before) })
