@@ -56,6 +56,11 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} rolled back to its previous binary"
+  - alert: UpgradeRolledBack # until another release is staged, or an operator runs unstage or commit
+    expr: max by (job, version) (leaderlast_rolled_back_info)
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.job }}: {{ $labels.version }} was rolled back automatically. Next: upgrade history"
   - alert: UpgradePutBackNear
     expr: leaderlast_trial_deadline_timestamp_seconds - time() < 300
     for: 1m # a healthy new binary is accepted within this time

@@ -45,6 +45,8 @@ type Snapshot struct {
 	Previous string
 	// Rejected is the number of binaries that are recorded as rolled back on this machine.
 	Rejected int
+	// RolledBack is as in [Status], but of the rollbacks of single members it shows only that of this one.
+	RolledBack string
 	// Last is the result of this member's last upgrade or rollback, or nil if it has had none.
 	Last *tracking.LastWord
 
@@ -69,6 +71,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	s.Bake = o.bake.Status()
 	s.Feed = o.feed.Snapshot()
 	s.Analysis = o.canary.Result()
+	s.RolledBack = decide.RolledBackLate(&s.Run, []PeerReport{o.ownSetback()})
 
 	localReport := o.ownAlarms()
 	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&localReport)...)

@@ -3,6 +3,8 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
@@ -54,6 +56,9 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 		analysis.Route = o.peers.Route(ctx, &view, analysis.Evidence, poll.reports, o.successor.Route)
 	}
 
+	reports := append(slices.Collect(maps.Values(poll.reports)), o.ownSetback())
+	status.RolledBack = decide.RolledBackLate(&view.Run, reports)
+
 	status.Actions = o.offeredActions(&view, &status, poll.duplicated) // they depend on everything above
 
 	if o.isPackaged() {
@@ -64,6 +69,11 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	}
 	status.Restart = o.lastRestart(&view)
 	return status, nil
+}
+
+// ownSetback returns the part of this member's report that shows its last automatic rollback.
+func (o *Orchestrator) ownSetback() PeerReport {
+	return PeerReport{Version: o.started.Identity.Version, Setback: o.bake.Setback()}
 }
 
 // runStatus returns the part of the status that describes the run in v and this server's settings. It lists no members.

@@ -95,6 +95,9 @@ type Status struct {
 
 	// Alarms lists the alarms that are raised and not overruled. Servers with older library versions omit it.
 	Alarms []Alarm `json:"alarms,omitempty"`
+	// RolledBack is the version that was rolled back automatically after its trial, although the run has not failed. It
+	// is cleared by a commit, by unstage, and when another release is staged.
+	RolledBack string `json:"rolled_back,omitempty"`
 	// RollingRestart is the rolling restart in progress, or else the latest one since the last run. It is nil if there
 	// is none.
 	RollingRestart *tracking.Restart `json:"rolling_restart,omitempty"`

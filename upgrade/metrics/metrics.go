@@ -70,6 +70,8 @@ func New(c Config) prometheus.Collector {
 	m.trial = m.gauge("trial_deadline_timestamp_seconds",
 		"When this member rolls back unless its new binary is healthy.")
 	m.rejected = m.gauge("rejected_programs", "Number of binaries recorded as rolled back on this machine.")
+	m.rolledBack = m.gauge("rolled_back_info", "The version that was rolled back automatically after its trial.",
+		"version")
 	m.took = m.gauge("last_turn_duration_seconds", "Duration of this member's last upgrade or rollback.")
 	m.outage = m.gauge("last_outage_duration_seconds", "Downtime of this member during its last upgrade or rollback.")
 	m.previous = m.gauge("previous_program_info", "The binary that this member keeps for a rollback.", "version")
@@ -118,7 +120,7 @@ type collector struct {
 	feed, available, problem, feedExpiry, withdrawn, bake, alarm    *prometheus.Desc
 	wave, failures, rollback, serving, needed                       *prometheus.Desc
 	verdict, period, requests, errorRatio, rejectedRatio, latency   *prometheus.Desc
-	canaryAlarm, alarms                                             *prometheus.Desc
+	canaryAlarm, alarms, rolledBack                                 *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -204,6 +206,9 @@ func (m *collector) collectRun(out exporter, run *tracking.Run) {
 func (m *collector) collectMember(out exporter, s *upgrade.Snapshot) {
 	out.setTime(m.trial, s.PutBack)
 	out.set(m.rejected, float64(s.Rejected))
+	if s.RolledBack != "" {
+		out.set(m.rolledBack, 1, s.RolledBack)
+	}
 	if s.Last != nil {
 		out.set(m.took, s.Last.Took.Seconds())
 		out.set(m.outage, s.Last.Away.Seconds())

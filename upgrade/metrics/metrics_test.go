@@ -39,6 +39,7 @@ var busy = Config{
 			After: tracking.Traffic{Seconds: 16, Requests: 40, Failed: 30, Rejected: 10}},
 		Alarms:       []api.Alarm{{Source: "damage", Version: "1.1.0"}},
 		MinAvailable: 2,
+		RolledBack:   "1.0.5",
 		Last:         &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
 		Run: tracking.Run{
 			ID: "A", Kind: tracking.KindUpgrade, Status: tracking.Working, From: "1.0.0", Archive: tracking.Archive{Version: "1.1.0"},
@@ -102,6 +103,7 @@ previous_program_info{version="1.0.0"} 1
 program_info{product="kvd",version="1.1.0"} 1
 record_unreachable_timestamp_seconds 7
 rejected_programs 2
+rolled_back_info{version="1.0.5"} 1
 run_end_timestamp_seconds 2
 run_info{from="1.0.0",kind="upgrade",reason="",to="1.1.0"} 1
 run_start_timestamp_seconds 1

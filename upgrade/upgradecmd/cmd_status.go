@@ -33,9 +33,13 @@ With --exit-code:
   24  stalled      the run is waiting for an unreachable member
   25  drift        a member is not on the expected version, or IDs are shared
   26  unavailable  no quorum or database, or too few members serve
-  27  alarm        no run is in progress, and there is an alarm or a withdrawal`)
+  27  alarm        no run is in progress, and there is an alarm or a withdrawal
+
+--strict is --exit-code for monitoring: it gives 27 instead of 0 or 20 to 22
+after an automatic rollback, and whenever a withdrawn release is running.`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
+	cmd.Flags().Bool("strict", false, "like --exit-code, but also exit 27 for a late rollback or a withdrawal")
 	cmd.Flags().Bool("fresh", false, "exit 7 instead of showing a stale status if the cluster is unreachable")
 	cmd.Flags().String("member", "", "show this member only")
 	addAll(cmd)
@@ -76,10 +80,22 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 	s.document(document, func() []string { return screen.StatusText(view, &status, summary) })
 
 	code := codeOfState(summary.State)
-	if flagBool(s.cmd, "exit-code") && code != CodeOK {
+	strict := flagBool(s.cmd, "strict")
+	if strict && hidesBadRelease(code, &status) {
+		code = CodeAlarm
+	}
+	if (strict || flagBool(s.cmd, "exit-code")) && code != CodeOK {
 		return &ExitError{Code: code}
 	}
 	return nil
+}
+
+// hidesBadRelease reports whether monitoring would take code for normal, although a release was rolled back
+// automatically, or a withdrawn one is running.
+func hidesBadRelease(code int, status *api.Status) bool {
+	looksNormal := slices.Contains([]int{CodeOK, CodeStaged, CodeWorking, CodeWaiting}, code)
+	withdrawn := status.Feed != nil && status.Feed.Withdrawn != ""
+	return looksNormal && (withdrawn || status.RolledBack != "")
 }
 
 // keepOnlyMember removes all members except id from status, with their lines in the event log. It returns a usage error
@@ -119,6 +135,9 @@ func (s *session) readStatus(ctx context.Context, args []string) (api.Status, cl
 func watchStatus(ctx context.Context, s *session, args []string) error {
 	if flagText(s.cmd, "member") != "" {
 		return usagef("--member cannot be combined with --watch")
+	}
+	if flagBool(s.cmd, "strict") {
+		return usagef("--strict cannot be combined with --watch")
 	}
 	status, c, err := s.readStatus(ctx, args)
 	if err != nil {

@@ -14,6 +14,18 @@ tests:
     - exp_labels: {job: kvd, version: "1.1", severity: critical}
       exp_annotations: {summary: "kvd: 1.1 performs worse than the previous version. Next: upgrade status"}
   - {eval_time: 3m, alertname: UpgradeCanaryAlarm, exp_alerts: []}
+- name: one alert for a late rollback, until it is cleared
+  interval: 1m
+  input_series:
+  - {series: 'leaderlast_rolled_back_info{job="kvd",instance="m1",version="1.1"}', values: '1x70 stale'}
+  - {series: 'leaderlast_rolled_back_info{job="kvd",instance="m2",version="1.1"}', values: '1x70 stale'}
+  alert_rule_test:
+  - eval_time: 70m
+    alertname: UpgradeRolledBack
+    exp_alerts:
+    - exp_labels: {job: kvd, version: "1.1", severity: warning}
+      exp_annotations: {summary: "kvd: 1.1 was rolled back automatically. Next: upgrade history"}
+  - {eval_time: 72m, alertname: UpgradeRolledBack, exp_alerts: []}
 - name: a release that is held back, and one that only waits
   interval: 1m
   input_series:

@@ -21,6 +21,8 @@ const (
 	TopicCanary  = "canary"
 	TopicCut     = "cut"
 	TopicRestart = "restart"
+
+	TopicRolledBack = "rolled-back"
 )
 
 // maxCacheAge is how long a cache may hold the feed without a warning: the default time between two polls.
@@ -57,6 +59,9 @@ func (m *moment) findings() []Finding {
 	if withdrawn := feedOf(status).Withdrawn; withdrawn != "" {
 		list.add(TopicRelease, Critical, "A withdrawn release is running", withdrawn)
 	}
+	if m.RolledBack != "" {
+		list = append(list, m.rolledBackFinding())
+	}
 	// A halted fleet must be resumed first, so the advice to repeat the rollback waits until then.
 	if version := lostRollback(status); version != "" && !Halted(status) {
 		list.add(TopicRelease, Warning, "The database has lost the rollback of "+version,
@@ -83,6 +88,16 @@ func (m *moment) findings() []Finding {
 		list = append(list, RestartFinding(status))
 	}
 	return list
+}
+
+// rolledBackFinding reports a late automatic rollback, and what ends that report.
+func (m *moment) rolledBackFinding() Finding {
+	detail := "The history has the cause. This warning lasts until the next release"
+	if Allows(&m.Status, "unstage") {
+		detail += `, or "unstage"`
+	}
+	headline := m.RolledBack + " was rolled back automatically after its trial"
+	return Finding{Topic: TopicRolledBack, Severity: Warning, Headline: headline, Detail: detail}
 }
 
 // runNotices returns the findings that accompany the one about the run: what blocks upgrades, the work that restarts

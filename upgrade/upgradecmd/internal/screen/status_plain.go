@@ -51,6 +51,9 @@ func headPlain(s *api.Status) string {
 	if s.Rollback != nil && s.Rollback.To != "" {
 		line += "  back_to=" + term.Clean(s.Rollback.To)
 	}
+	if s.RolledBack != "" {
+		line += "  rolled_back=" + term.Clean(s.RolledBack)
+	}
 	if s.Stale {
 		line += "  stale=" + term.Stamp(s.ObservedAt)
 	}
