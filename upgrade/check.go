@@ -23,9 +23,14 @@ import (
 // Each member checks its own machine. A member with an older library version does so only when the upgrade starts,
 // before any member is changed, and the report notes that. If the members are to fetch the release wave by wave, only
 // this member and the cluster are checked. Concurrent calls with the same options share one result.
+//
+// With opt.Installed, Check tests what [Orchestrator.Restart] needs to start the installed files instead.
 func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	if opt.Here {
 		return o.machineChecks.share(ctx, opt, o.checkMachine)
+	}
+	if opt.Installed {
+		return o.clusterChecks.share(ctx, opt, o.checkInstalled)
 	}
 	return o.clusterChecks.share(ctx, opt, o.checkAll)
 }
@@ -33,6 +38,10 @@ func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport
 // checkMachine runs the pre-upgrade checks of the local machine only. Unless the request is about a rollback, a fleet
 // member also checks that the application would notice if its binary became too old for the shared data.
 func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (CheckReport, error) {
+	if opt.Installed {
+		return o.checkInstalledHere(ctx, opt), nil
+	}
+
 	v, err := o.observeOwn(ctx)
 	if err != nil {
 		return CheckReport{}, record.Unavailable(err)

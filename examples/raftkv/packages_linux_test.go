@@ -153,10 +153,13 @@ func TestPackages(t *testing.T) {
 	}
 	m1.awaitVersion("1.0.0")
 
+	m1.prints("check", 0, "Upgrades are off", "already runs its installed file", "result: ready")
+
 	written := 0
 	stop := m1.StartTraffic(func() error { written++; return putOnLeader(t.Context(), roots, fmt.Sprint("/", written)) })
 	installAll(good)
 	m1.prints("status", 0, "restart --installed")
+	m1.prints("check", 0, "m3 pass installed-file The server can restart into its installed file, version 1.1.0.")
 	m1.prints("restart --yes", upgradecmd.CodeRefused, "restart --installed")
 	before := elections(roots)
 	m1.prints("restart --installed --yes --watch", 0, "restarted 3 of 3", "Now running: 1.1.0")

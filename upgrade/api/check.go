@@ -101,7 +101,7 @@ type Check struct {
 	Fix Fix `json:"fix,omitzero"`
 	// Skippable reports whether to suggest --skip-check. It is false if the upgrade would fail anyway.
 	Skippable bool `json:"skippable"`
-	// Reason is the machine-readable reason for rejecting an archive, as in [Refusal.Reason].
+	// Reason is the machine-readable reason for rejecting an archive or a restart, as in [Refusal.Reason].
 	Reason string `json:"reason,omitempty"`
 	// At is the time at which the check ran.
 	At time.Time `json:"at"`
@@ -146,6 +146,10 @@ type CheckOptions struct {
 	Rollback string
 	// RestoreData makes the Rollback check assume that the member also restores the copy of its data.
 	RestoreData bool
+
+	// Installed checks a restart of all members with [RestartOptions.Installed] instead of an upgrade. Only Skip,
+	// AllowOutage, Here and Probe apply to it. Without Probe, an installed file that is new stays unchecked.
+	Installed bool
 }
 
 // A RollbackCheck explains why a member cannot roll back. It is empty if the member can.
@@ -162,6 +166,8 @@ type RollbackCheck struct {
 type CheckReport struct {
 	// Ready reports whether the upgrade may start, because no blocking check has failed.
 	Ready bool `json:"ready"`
+	// Installed reports that Ready and Checks are about a restart, as [CheckOptions.Installed] has requested.
+	Installed bool `json:"installed,omitempty"`
 	// Product is the product name of the responding member.
 	Product string `json:"product"`
 	// Version is the version that the responding member runs.

@@ -43,6 +43,10 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 
 	query := c.r.URL.Query()
 	options.Replace = query.Get("replace")
+	options.Installed, err = boolParam(query, "installed")
+	if err != nil {
+		return options, err
+	}
 	wantsProbe, err := boolParam(query, "probe")
 	if err != nil {
 		return options, err

@@ -114,6 +114,9 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 	if o.Replace != "" {
 		query.Set("replace", o.Replace)
 	}
+	if o.Installed {
+		query.Set("installed", "1")
+	}
 
 	req := request{method: http.MethodGet, path: path, query: query}
 	if o.Head != nil {

@@ -64,7 +64,7 @@ func (h *Handler) readRoutes() map[string]resource {
 
 	return map[string]resource{
 		"system/upgrade/history":      onGet(endpoint{rights: read, serve: h.history}),
-		"system/upgrade/check":        checkResource(h.check),
+		"system/upgrade/check":        checkResource(h.check, "installed"),
 		"system/upgrade/plan":         checkResource(h.plan),
 		"system/upgrade/available":    onPost(h.subscribed(h.available, RightStatus)),
 		"system/upgrade/openapi.yaml": onGet(endpoint{rights: read, serve: h.describe}),
@@ -120,10 +120,11 @@ func changeEndpoint(serve func(*call) (reply, error), in *inputs, rights ...Righ
 func optionsOf(scope rollout.Scope) *inputs { return &inputs{scope: scope, body: true} }
 
 // checkResource returns the resource for a check or plan. Only its POST has a body, the head of an archive.
-func checkResource(serve func(*call) (reply, error)) resource {
+// extra lists the query parameters that only this resource has.
+func checkResource(serve func(*call) (reply, error), extra ...string) resource {
 	read := []Right{RightStatus}
 	scope := rollout.Check | rollout.Plan
-	query := []string{"probe", "replace"}
+	query := append([]string{"probe", "replace"}, extra...)
 
 	return upgradeResource(map[string]endpoint{
 		http.MethodGet:  {rights: read, serve: serve, inputs: &inputs{scope: scope, query: query}},

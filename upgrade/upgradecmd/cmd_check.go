@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
@@ -16,12 +17,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
+// upgradesEnabledCheck is the ID of the check that fails on a server whose upgrades are disabled.
+const upgradesEnabledCheck = "upgrades-enabled"
+
 func (t *tree) check() *cobra.Command {
 	cmd := leaf("check [FILE]", "Check whether an upgrade would be accepted",
 		`Run the cluster and member checks for FILE, for the staged archive, or for any
 upgrade. Only the signature, manifest and file list of FILE are sent, and
 nothing is changed. Members with an older library are checked when the upgrade
-starts. Exits 3 if a check fails, and 6 if the archive is not trusted.`)
+starts. Exits 3 if a check fails, and 6 if the archive is not trusted.
+
+A server with PRODUCT_NO_UPGRADE set takes no upgrades. Without FILE or a staged
+archive, the command checks there whether "restart --installed" would work, and
+briefly starts each member's installed file.`)
 	cmd.Flags().Bool("all", false, "also list passed checks, and every member if there are more than 20")
 	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(jsonDocument, runCheck)
@@ -29,7 +37,10 @@ starts. Exits 3 if a check fails, and 6 if the archive is not trusted.`)
 }
 
 func runCheck(ctx context.Context, s *session, args []string) error {
-	report, file, err := requestReport(ctx, s, args, "checking", client.Check)
+	ask := func(c client, ctx context.Context, opts api.CheckOptions) (api.CheckReport, error) {
+		return s.checkUpgradeOrRestart(ctx, c, opts)
+	}
+	report, file, err := requestReport(ctx, s, args, "checking", ask)
 	if err != nil {
 		return err
 	}
@@ -47,7 +58,43 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// requestReport calls ask, which is client.Check or client.Plan, for the archive file in args, if there is one. It
+// checkUpgradeOrRestart returns the checks of the upgrade that opts describes. If the server is packaged and the
+// request is about no upgrade in particular, it returns those of "restart --installed" instead.
+func (s *session) checkUpgradeOrRestart(ctx context.Context, c client, opts api.CheckOptions) (api.CheckReport, error) {
+	report, err := c.Check(ctx, opts)
+	if err != nil || describesUpgrade(opts) || !hasFailed(report.Checks, upgradesEnabledCheck) {
+		return report, err
+	}
+
+	status, err := c.Status(ctx)
+	if err != nil {
+		return report, err
+	}
+	isPackaged := slices.ContainsFunc(status.Members, func(m api.StatusMember) bool {
+		return m.ID == status.ObservedBy && m.Packaged
+	})
+	if !isPackaged || situation.Staged(&status) {
+		return report, nil
+	}
+
+	opts.Installed = true
+	restart, err := c.Check(ctx, opts)
+	refusal := asRefusal(err)
+	rejectsOption := refusal != nil && refusal.Reason == reasons.BadRequest
+	ignoresOption := err == nil && !restart.Installed
+	if rejectsOption || ignoresOption {
+		s.warn("the running version can only check upgrades, which are off; restart --installed checks for itself")
+		return report, nil
+	}
+	return restart, err
+}
+
+// describesUpgrade reports whether opts has an archive, or an option that a restart lacks.
+func describesUpgrade(opts api.CheckOptions) bool {
+	return opts.Head != nil || len(opts.Forget) > 0 || opts.Rollout != (tracking.Rollout{})
+}
+
+// requestReport calls ask, which requests a check or a plan, for the archive file in args, if there is one. It
 // returns the report and the file's name, or "". doing is the progress text.
 func requestReport[T any](ctx context.Context, s *session, args []string, doing string,
 	ask func(client, context.Context, api.CheckOptions) (T, error)) (report T, file string, err error) {

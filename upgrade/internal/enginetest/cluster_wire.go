@@ -66,6 +66,7 @@ func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		opt := upgrade.CheckOptions{Here: true, Skip: r.URL.Query()["skip"], Probe: r.URL.Query().Has("probe")}
 		opt.Rollback, opt.RestoreData = r.URL.Query().Get("rollback"), r.URL.Query().Has("restore-data")
+		opt.Installed = r.URL.Query().Has("installed")
 		if r.Body != nil {
 			if err := json.NewDecoder(r.Body).Decode(&opt.Head); err != nil {
 				return nil, err

@@ -105,6 +105,10 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&report); err != nil {
 		return report, fmt.Errorf("upgrade: %s: its checks: %w", nameAndAddr(m), err)
 	}
+	if opt.Installed && !report.Installed { // the member has ignored the option, and checked an upgrade
+		return api.CheckReport{}, errOlderLibrary
+	}
+
 	// Don't trust the member IDs in the response.
 	for i := range report.Checks {
 		report.Checks[i].Member = string(m.ID)
@@ -126,6 +130,9 @@ func checkQuery(opt api.CheckOptions) url.Values {
 
 	if opt.Probe {
 		query.Set("probe", "1")
+	}
+	if opt.Installed {
+		query.Set("installed", "1")
 	}
 	if opt.Rollback != "" {
 		query.Set("rollback", opt.Rollback)

@@ -127,7 +127,7 @@ func (r *Restarter) fileFault(ctx context.Context, own *api.PeerReport) string {
 
 	file := decide.InstalledFile{Digest: own.Installed, Version: a.Version}
 	order, _ := version.Compare(a.Version, own.Version)
-	if err := r.checkData(ctx, file, order < 0); err != nil {
+	if err := r.checkData(ctx, file, order < 0, true); err != nil {
 		return "has version " + a.Version + ", but " + err.Error()
 	}
 	return ""

@@ -115,7 +115,7 @@ func (r *Restarter) checkNewFile(ctx context.Context, file decide.InstalledFile,
 	older := order < 0
 	supported, _ := started.Binary(started.Program.Path, archive.Digest(file.Digest)).Supports(features.Installed)
 
-	if err := r.checkData(ctx, file, older); err != nil {
+	if err := r.checkData(ctx, file, older, allowOlder); err != nil {
 		return r.refuseFile(reasons.DataNotReadable, "has version "+file.Version+", but "+err.Error(),
 			"install "+ownVersion+" or a newer version")
 	}
@@ -125,7 +125,7 @@ func (r *Restarter) checkNewFile(ctx context.Context, file decide.InstalledFile,
 	}
 	if older && !allowOlder {
 		return r.refuseFile(reasons.Downgrade, "has version "+file.Version+", which is older than "+ownVersion,
-			"install a newer package, or add --allow-downgrade")
+			"install a newer package, or use restart --installed --allow-downgrade")
 	}
 
 	// The new binary may call NoWayBack, which writes a barrier file to the upgrade directory.
@@ -145,13 +145,17 @@ func (r *Restarter) refuseFile(reason, text, remedy string) error {
 }
 
 // checkData returns why the installed file must not use the data, or nil. Only an older version is put to the Readable
-// hook, whose answer replaces an earlier objection.
-func (r *Restarter) checkData(ctx context.Context, file decide.InstalledFile, older bool) error {
+// hook, whose answer replaces an earlier objection. The file of that objection is removed only if allowOlder is set,
+// since the older version could start without it.
+func (r *Restarter) checkData(ctx context.Context, file decide.InstalledFile, older, allowOlder bool) error {
 	b := r.c.Started.Barrier()
 	digest := archive.Digest(file.Digest)
 	if older {
 		if why, _ := r.c.Checker.AskReadable(ctx, file.Version); why != "" {
 			return errors.New(why)
+		}
+		if !allowOlder {
+			return b.Check(file.Version, digest, barrier.NoWayBack)
 		}
 		if b.Check(file.Version, digest, barrier.Unreadable) != nil {
 			_ = os.Remove(filepath.Join(b.Dir, barrier.Unreadable)) // the next check reports a file that has stayed
@@ -206,8 +210,15 @@ func (r *Restarter) failSkippable(ctx context.Context, why string) {
 	if ctx.Err() != nil {
 		return
 	}
-	r.failure = r.waiting(reasons.ServerNotReady, "already runs its file, and is not ready: "+why,
-		"look at the log of "+r.c.Self+"; install a package that works, or fix its settings and restart it by name")
+	r.failure = r.waiting(reasons.ServerNotReady, skippedUnready+why, fixSkippedUnready(r.c.Self))
+}
+
+// skippedUnready describes a member that the restart would skip if it were ready. The cause follows it.
+const skippedUnready = "already runs its file, and is not ready: "
+
+// fixSkippedUnready returns the remedy for such a member.
+func fixSkippedUnready(id string) string {
+	return "look at the log of " + id + "; install a package that works, or fix its settings and restart it by name"
 }
 
 // recordReadable stores whether the version from, which this process has replaced, could still read the data.

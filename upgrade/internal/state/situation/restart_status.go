@@ -77,6 +77,12 @@ func PackageAdvice(member, from string, barred, certain bool) string {
 		" if it is down; then run restart --installed" + flags
 }
 
+// The IDs of the checks that preview a restart into the installed files.
+const (
+	CheckRestartAllowed = "restart-allowed" // the record and the membership allow it
+	CheckInstalledFile  = "installed-file"  // a member would get through its turn
+)
+
 // Packaged reports whether something else installs the binary of a member.
 func Packaged(s *api.Status) bool {
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Packaged })

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -244,6 +245,8 @@ func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
 		return v.Yellow("!"), "would be a warning; skipped at your request"
 	case c.Result == api.Skipped:
 		return v.Yellow("!"), "would block; skipped at your request"
+	case c.ID == situation.CheckRestartAllowed, c.ID == situation.CheckInstalledFile:
+		return v.Failed(), "blocks the restart"
 	case c.Severity == api.Blocker:
 		return v.Failed(), "blocks the upgrade"
 	}

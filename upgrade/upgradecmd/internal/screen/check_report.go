@@ -15,6 +15,10 @@ import (
 // CheckText returns the terminal output of the check command. If all is set, it also lists passed checks.
 func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	lines := archiveLines(v, r.Archive)
+	if r.Installed {
+		const subject = "Upgrades are off on this server, so this check is about restart --installed."
+		lines = term.Wrap("", "  ", subject, v.Width)
+	}
 	if len(lines) > 0 {
 		lines = append(lines, "")
 	}
@@ -105,6 +109,10 @@ func checkConclusion(v term.View, r api.CheckReport, file string) []string {
 		return append(NotReadyLines(v, r.Checks), AgainLine(v, r.Checks, again...))
 	}
 
+	if r.Installed {
+		return restartConclusion(v, r)
+	}
+
 	ready := "Ready."
 	if unchecked := notAsked(r); len(unchecked) > 0 { // these members have not run their own checks yet
 		ready = unchecked.text(r)
@@ -118,6 +126,28 @@ func checkConclusion(v term.View, r api.CheckReport, file string) []string {
 		lines = append(lines, "Run it:  "+v.Hint("start"))
 	}
 	return lines
+}
+
+// restartConclusion closes a report that allows a restart into the installed files. It says what each member would do.
+func restartConclusion(v term.View, r api.CheckReport) (lines []string) {
+	files := slices.DeleteFunc(slices.Clone(r.Checks), func(c api.Check) bool {
+		return c.ID != situation.CheckInstalledFile
+	})
+	for _, c := range mergeIdentical(files) {
+		text := term.Clean(c.Title)
+		if len(r.Members) > 1 {
+			text = Abridged(strings.Fields(term.Clean(c.Member))) + ": " + text
+		}
+		lines = append(lines, term.Wrap("", "  ", text, v.Width)...)
+	}
+
+	ready := "Ready."
+	if later := notAsked(r); len(later) > 0 {
+		when := Verb(later, " checks its file in its turn.", " check their files in their turns.")
+		ready += " " + Abridged(later) + when
+	}
+	lines = append(lines, term.Wrap("", "  ", ready+" Nothing was changed.", v.Width)...)
+	return append(lines, "To start an installed package:  "+v.Hint("restart", "--installed"))
 }
 
 // unasked are members whose machines have not been checked: each runs its own checks when the
