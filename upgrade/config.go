@@ -196,9 +196,9 @@ type Config struct {
 	// calls it on each member before changing any, and is refused if it returns an error or takes more than ten
 	// seconds. If Readable is nil, every version is assumed to be compatible unless [Started.NoWayBack] was called.
 	//
-	// An error also prevents automatic rollback, and a nil result vouches for the data: see StartLimit. For these
-	// purposes, a new binary calls Readable every two seconds while it is on trial or observed, but only every 30
-	// seconds in a bake time after the run. Calls may overlap.
+	// An error also prevents automatic rollback, and a nil result vouches for the data: see StartLimit and
+	// [AlwaysReadable]. For these purposes, a new binary calls Readable every two seconds while it is on trial or
+	// observed, but only every 30 seconds in a bake time after the run. Calls may overlap.
 	Readable func(ctx context.Context, version string) error
 
 	// Committed is called after [Orchestrator.Commit], when no member runs or keeps the previous binary, so that you

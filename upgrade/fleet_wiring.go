@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
@@ -65,6 +66,15 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	c.Cluster = member
 	c.Tracking = backend.Record()
 	c.Started.InFleet(func() Fleet { return backend })
+
+	if drain := c.Drain; drain != nil {
+		c.Drain = func(ctx context.Context) (func(), error) {
+			if member.IsOnlyMember() {
+				ctx = lameduck.AsOnlyMember(ctx)
+			}
+			return drain(ctx)
+		}
+	}
 
 	minAvailable, _ := fleet.MinAvailable(c.MinAvailable) // validateFleet has checked it
 	return member, &record.Fleet{

@@ -68,3 +68,13 @@ func Warn(ctx context.Context) (noticedAt time.Time, end func()) {
 	}
 	return begin()
 }
+
+type onlyMemberKey struct{}
+
+// AsOnlyMember returns a context for the drain of a fleet's only member, whose clients no other server can take.
+func AsOnlyMember(ctx context.Context) context.Context {
+	return context.WithValue(ctx, onlyMemberKey{}, true)
+}
+
+// IsOnlyMember reports whether ctx comes from [AsOnlyMember].
+func IsOnlyMember(ctx context.Context) bool { return ctx.Value(onlyMemberKey{}) != nil }

@@ -4,6 +4,7 @@ package socketcontrol
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // A Control is the part of restart.Sockets that only the library uses. It belongs to one restart method.
@@ -39,6 +40,16 @@ type Control interface {
 	// AwaitSelfConnection waits until this process has a connection to one of its own listeners, and returns true. It
 	// returns false if ctx ends first. It polls, at first without pauses, so that it also sees a brief connection.
 	AwaitSelfConnection(ctx context.Context) bool
+
+	// SetLimits replaces those settings of the sockets, or changes nothing if they are invalid. Call it before the
+	// first client is accepted.
+	SetLimits(Limits) error
+}
+
+// Limits are the fields of restart.Config that matter only once the server accepts clients.
+type Limits struct {
+	LameDuck, DrainBound, Quiet, CloseAfter time.Duration
+	CutRequests, KeepChildren               bool
 }
 
 // ErrWaitFirst is wrapped by the error of a drain that has given up early, because Control.Transfers now names a

@@ -36,10 +36,12 @@ type Config struct {
 
 	// HealthDelay is how long the handler of [Server.Health] returns 503 before a restart or shutdown, so that a load
 	// balancer can react. The default is 3 seconds. There is no delay if it is negative, or if Health was never called.
+	// By default, the only member of a fleet restarts without it.
 	HealthDelay time.Duration
 
 	// Data, if its Path is set, names data to copy before a new version opens it. Also set its Check, which decides
-	// whether a rollback needs the copy. Open the data after [Server.Boot], and close it in a stop function.
+	// whether a rollback needs the copy. Open the data after [Server.Boot], and close it in a stop function. If Data
+	// changes after Boot, the server serves, but refuses upgrades.
 	Data datacopy.Config
 
 	// Upgrade holds the hooks, limits and other settings of the upgrade engine. Unset fields get defaults for a

@@ -55,11 +55,13 @@ type Config struct {
 	// HealthDelay before a restart or shutdown. In a cluster, it also returns 503 after a start: see SyncTimeout.
 	Health string
 	// HealthDelay is how long the Health route returns 503 before a restart or shutdown, so that a load balancer can
-	// react. The default is 3 seconds, and a negative value disables the delay.
+	// react. The default is 3 seconds, and a negative value disables the delay. By default, the only member of a fleet
+	// restarts without it.
 	HealthDelay time.Duration
 
 	// Data, if its Path is set, names data to copy before a new version opens it. Also set its Check, which decides
-	// whether a rollback needs the copy. Open the data after [Server.Boot].
+	// whether a rollback needs the copy. Open the data after [Server.Boot]. If Data changes after Boot, the server
+	// serves, but refuses upgrades.
 	Data datacopy.Config
 
 	// Upgrade holds the hooks, limits and other settings of the upgrade engine. Unset fields get defaults for a

@@ -98,8 +98,8 @@ func (s *Sockets) runStops(ctx context.Context) error {
 // warnOfClosedAfterStop logs the number of connections that outlasted their stop functions and had to be closed. It
 // logs nothing if that is expected: with CloseAfter, or in a hand-over.
 func (s *Sockets) warnOfClosedAfterStop(closed int64) {
-	if closed > 0 && s.c.CloseAfter == 0 && s.stops.linger == nil {
-		s.c.Logger.Warn("restart: connections were still open after their server stopped, "+
+	if closed > 0 && s.config().CloseAfter == 0 && s.stops.linger == nil {
+		s.config().Logger.Warn("restart: connections were still open after their server stopped, "+
 			"and were closed; set CloseAfter to limit how long clients wait for that", "connections", closed)
 	}
 }
@@ -155,8 +155,9 @@ func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan
 		return poll(linger, func() bool { return hasReturned() && !slices.ContainsFunc(s.connections(), awaited) })
 	}
 	stays := func(t *tracker) bool {
-		idle := t.reading.Load() && s.now()-max(t.silentSince.Load(), s.long.notifiedAt.Load()) >= int64(s.c.Quiet)
-		return awaited(t) && !(idle && s.c.CloseAfter == 0)
+		silentFor := s.now() - max(t.silentSince.Load(), s.long.notifiedAt.Load())
+		idle := t.reading.Load() && silentFor >= int64(s.config().Quiet)
+		return awaited(t) && !(idle && s.config().CloseAfter == 0)
 	}
 	end := s.epoch.Add(time.Duration(begun)).Add(s.stopBound(ctx))
 	err := s.await(ctx, end, func() (bool, int64) {
@@ -169,7 +170,7 @@ func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan
 // stopBound returns how long a server's connections may stay open after its stop function is called: CloseAfter if
 // positive, or else DrainBound, but at most half of the time left in ctx.
 func (s *Sockets) stopBound(ctx context.Context) time.Duration {
-	bound := cmp.Or(max(s.c.CloseAfter, 0), s.c.DrainBound)
+	bound := cmp.Or(max(s.config().CloseAfter, 0), s.config().DrainBound)
 	if deadline, ok := ctx.Deadline(); ok {
 		return min(bound, time.Until(deadline)/2) // later stop functions need time too
 	}

@@ -20,7 +20,7 @@ import (
 
 // childWarnings describes what a restart would do to the application's child processes, unless KeepChildren is set.
 func (s *Sockets) childWarnings(ctx context.Context) (list []error) {
-	if s.c.KeepChildren {
+	if s.config().KeepChildren {
 		return nil
 	}
 

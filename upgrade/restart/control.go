@@ -3,6 +3,8 @@ package restart
 import (
 	"context"
 	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 )
 
 // A control implements socketcontrol.Control for one restart method.
@@ -43,4 +45,20 @@ func (c control) HandOverObstacles(ctx context.Context) []error {
 		return []error{err}
 	}
 	return slices.Concat(c.s.socketWarnings(), trackingWarnings(ctx, false), c.s.lockWarnings(ctx))
+}
+
+func (c control) SetLimits(limits socketcontrol.Limits) error {
+	config := *c.s.config()
+	config.LameDuck = limits.LameDuck
+	config.DrainBound = limits.DrainBound
+	config.Quiet = limits.Quiet
+	config.CloseAfter = limits.CloseAfter
+	config.CutRequests = limits.CutRequests
+	config.KeepChildren = limits.KeepChildren
+	if err := config.complete(); err != nil {
+		return err
+	}
+
+	c.s.c.Store(&config)
+	return nil
 }

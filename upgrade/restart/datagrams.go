@@ -29,7 +29,7 @@ func (s *Sockets) logDrops() {
 	}
 	s.mu.Unlock()
 	for socket, n := range lost {
-		s.c.Logger.Warn("restart: datagrams were lost while no process was reading; raise the receive buffer, "+
+		s.config().Logger.Warn("restart: datagrams were lost while no process was reading; raise the receive buffer, "+
 			"with SetReadBuffer and net.core.rmem_max", "socket", socket.String(), "datagrams", n)
 	}
 }

@@ -40,7 +40,7 @@ func TestDropsAreLogged(t *testing.T) {
 	for _, earlier := range []bool{false, true} {
 		var log bytes.Buffer
 		next := inheriting(t, p.(*net.UDPConn), key{kindPacket, "udp", addr})
-		next.c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		next.config().Logger = slog.New(slog.NewTextHandler(&log, nil))
 		if !earlier {
 			next.inherited[0].handoffFile = old.held[0].handoff(next.inherited[0].FD)
 		}

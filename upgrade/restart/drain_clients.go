@@ -147,8 +147,8 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 
 	s.announceLameDuck()
 
-	lameDuck := max(0, s.c.LameDuck)
-	drainBound := s.c.DrainBound
+	lameDuck := max(0, s.config().LameDuck)
+	drainBound := s.config().DrainBound
 	if cutoff.AfterHang(ctx) {
 		// This binary is being rolled back because its requests hang. Only the healthy ones are worth a short wait.
 		lameDuck = 0
@@ -199,7 +199,7 @@ func (s *Sockets) serveAsLameDuck(ctx context.Context, existing []*tracker, limi
 
 // awaitRequests performs the last step of Drain: it waits until bound for the requests in flight.
 func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) error {
-	d.appDeadline = time.Now().Add(s.c.Quiet)
+	d.appDeadline = time.Now().Add(s.config().Quiet)
 	d.frozenChecked = s.now()
 	scan := func() (bool, int64) { return s.drainConnections(d) }
 
@@ -227,13 +227,13 @@ func (s *Sockets) endOverdueDrain(ctx context.Context, d *drain) error {
 	busy, _, _, _ := s.settle(d.overdue)
 	if busy == 0 {
 		scan := func() (bool, int64) { return s.drainConnections(d) }
-		err := s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), scan)
+		err := s.await(ctx, time.Now().Add(s.config().Quiet+freezeTimeout), scan)
 		if !errors.Is(err, errBound) {
 			return err // nil if the drain is complete
 		}
 	}
 
-	if s.c.CutRequests {
+	if s.config().CutRequests {
 		return nil
 	}
 	return s.busyError()

@@ -99,7 +99,7 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 	io.WriteString(half, " HTTP/1.1\r\nHost: a\r\n\r\n")
 	answerOf(t, bufio.NewReader(half))
 	roundTrip(t, dial(t, addr)) // accepts again
-	s.c.DrainBound = forever
+	s.config().DrainBound = forever
 	drained(t, s)()
 }
 
@@ -117,7 +117,7 @@ func TestDrainNamesUnattachedServers(t *testing.T) {
 		}
 		c.Close()
 		<-ended
-		s.c.DrainBound = forever
+		s.config().DrainBound = forever
 		drained(t, s)()
 	})
 }

@@ -75,7 +75,7 @@ func (s *Sockets) awaitsCloseHeader(t *tracker, now int64) bool {
 
 	// A long-running request delays the next one, whose response would carry the header.
 	oldest := t.oldestRequestStart()
-	hasLongRequest := !oldest.IsZero() && time.Since(oldest) > s.c.Quiet
+	hasLongRequest := !oldest.IsZero() && time.Since(oldest) > s.config().Quiet
 	return !hasLongRequest
 }
 

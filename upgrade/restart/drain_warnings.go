@@ -16,7 +16,7 @@ import (
 // drainWarnings returns warnings about the connections and requests that would make a drain fail now. stopFollows is
 // true if the functions of AttachStop would run after the drain.
 func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []error) {
-	if s.c.CutRequests {
+	if s.config().CutRequests {
 		return nil
 	}
 
@@ -24,7 +24,8 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	if busy := s.lastingConnections(ctx, stopFollows); len(busy) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s in use (%s): if that continues, new clients wait %v, and then the upgrade fails",
-				humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy), s.c.DrainBound),
+				humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy),
+				s.config().DrainBound),
 			text: "Disconnect these clients for the upgrade. " + appAdvice,
 		})
 	}
@@ -33,7 +34,8 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 		list = append(list, fixable{
 			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
 				"new clients would wait %v in each attempt, and then the upgrade fails",
-				humanize.Count(len(open), "request stays", "requests stay"), describeRequests(open), s.c.DrainBound),
+				humanize.Count(len(open), "request stays", "requests stay"), describeRequests(open),
+				s.config().DrainBound),
 			text: "Let these requests finish, or disconnect their clients for the upgrade. " + appAdvice,
 		})
 	}
@@ -58,7 +60,7 @@ func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*t
 		return isClosed(t.closed) || !t.opaque() || !v.blocks()
 	}
 	list := slices.DeleteFunc(s.connections(), harmless)
-	if len(list) == 0 || sleepContext(ctx, s.c.Quiet) != nil {
+	if len(list) == 0 || sleepContext(ctx, s.config().Quiet) != nil {
 		return nil
 	}
 	return slices.DeleteFunc(list, harmless)
@@ -78,7 +80,7 @@ func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 			if q.kind == eventStream {
 				return q.cancel == nil
 			}
-			return !q.poll && time.Since(q.since) > s.c.DrainBound && !t.isTransfer(q, now)
+			return !q.poll && time.Since(q.since) > s.config().DrainBound && !t.isTransfer(q, now)
 		})
 	}
 	sortByAge(list)
@@ -88,7 +90,7 @@ func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 // lastingTransfers returns the transfers that are too long for a drain, for a warning before the upgrade.
 func (s *Sockets) lastingTransfers() (list []Request) {
 	for _, t := range s.listTransfers() {
-		if t.outlasts(s.c.DrainBound) {
+		if t.outlasts(s.config().DrainBound) {
 			list = append(list, t.Request)
 		}
 	}

@@ -66,7 +66,7 @@ func (t *tracker) classify(handler http.Handler, w http.ResponseWriter, r *http.
 	c.unframed = !r.ProtoAtLeast(1, 1)
 	c.uploadSize = r.ContentLength
 
-	if r.Method == http.MethodGet && t.s.c.CloseAfter != Never {
+	if r.Method == http.MethodGet && t.s.config().CloseAfter != Never {
 		var ctx context.Context
 		ctx, c.cancel = context.WithCancelCause(r.Context())
 		*r = *r.WithContext(ctx) // in place, so that an outer handler sees the Pattern that a ServeMux sets
@@ -82,7 +82,7 @@ func (t *tracker) classify(handler http.Handler, w http.ResponseWriter, r *http.
 // the real ResponseWriter, so only the connection shows their progress. CloseAfter cannot do without the wrapper.
 func (c *classifier) asHandler() http.Handler {
 	s := c.t.s
-	if s.meter.Disabled() && s.c.CloseAfter <= 0 {
+	if s.meter.Disabled() && s.config().CloseAfter <= 0 {
 		c.unobserved = true
 		return http.HandlerFunc(c.ServeHTTP) // hides the methods of traffic.Observer
 	}

@@ -94,7 +94,7 @@ func TestHijackedConnectionBlocksNothing(t *testing.T) {
 	config := Config{LameDuck: -1, DrainBound: time.Second, Quiet: time.Millisecond, KeepChildren: true}
 	s, addr := local(t, config, hijacks)
 	roundTrip(t, dial(t, addr))
-	time.Sleep(s.c.DrainBound) // long enough for an ordinary request to cause a warning
+	time.Sleep(s.config().DrainBound) // long enough for an ordinary request to cause a warning
 	if err := errors.Join(s.Exec().Warnings(t.Context())...); err != nil {
 		t.Error(err)
 	}

@@ -15,7 +15,8 @@ func (s *Sockets) keepSockets() {
 		spare, err := spareOf(h.conn)
 		switch {
 		case err != nil:
-			s.c.Logger.Warn("restart: cannot keep a socket open, so its clients are refused if the server closes it",
+			s.config().Logger.Warn(
+				"restart: cannot keep a socket open, so its clients are refused if the server closes it",
 				"socket", h.key.String(), "error", err)
 		case spare != nil:
 			h.conn = spare

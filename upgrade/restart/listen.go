@@ -67,7 +67,7 @@ func (h *heldFile) managed() bool { return h.from != nil && h.from.manager }
 // A socket from the service manager is matched by its bound address, or by its name with the network [FromManager]. If
 // there is no socket of that name, the error wraps [fs.ErrNotExist].
 func (s *Sockets) Listen(ctx context.Context, network, addr string) (net.Listener, error) {
-	return s.listen(ctx, network, addr, s.c.AcceptWhenReady)
+	return s.listen(ctx, network, addr, s.config().AcceptWhenReady)
 }
 
 // ListenPeers is like [Sockets.Listen], for the port on which the members of a cluster communicate. It ignores
@@ -81,7 +81,7 @@ func (s *Sockets) ListenPeers(ctx context.Context, network, addr string) (net.Li
 // whenReady is true, the listener accepts only after Ready.
 func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bool) (net.Listener, error) {
 	held := &heldFile{key: key{kindListener, network, addr}}
-	open := func() (net.Listener, error) { return s.c.ListenConfig.Listen(ctx, network, addr) }
+	open := func() (net.Listener, error) { return s.config().ListenConfig.Listen(ctx, network, addr) }
 	listener, err := inheritOrOpen(ctx, s, held, net.FileListener, open)
 	if err != nil {
 		return nil, fmt.Errorf("restart: listen: %w", err)
@@ -127,7 +127,7 @@ func (g *gate) takeOverSocketFile(listener *net.UnixListener, held *heldFile) {
 func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error) {
 	h := &heldFile{key: key{kindPacket, network, addr}}
 	p, err := inheritOrOpen(ctx, s, h, net.FilePacketConn, func() (net.PacketConn, error) {
-		return s.c.ListenConfig.ListenPacket(ctx, network, addr)
+		return s.config().ListenConfig.ListenPacket(ctx, network, addr)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("restart: listen: %w", err)
@@ -304,7 +304,7 @@ func (s *Sockets) tuneConn(c net.Conn) {
 	if !ok {
 		return
 	}
-	switch lc := s.c.ListenConfig; {
+	switch lc := s.config().ListenConfig; {
 	case lc.KeepAliveConfig.Enable:
 		t.SetKeepAliveConfig(lc.KeepAliveConfig)
 	case lc.KeepAlive < 0:

@@ -48,7 +48,7 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 	switch {
 	case idle && t.raw == nil: // it cannot be frozen, because the listener is not ours
 		return exempt, seq, 0
-	case t.opaque() && s.c.CloseAfter < 0: // hijacked or non-HTTP, and the drain must never close it
+	case t.opaque() && s.config().CloseAfter < 0: // hijacked or non-HTTP, and the drain must never close it
 		return serving, seq, 0 // it fails the drain, as a request does
 	case end > now:
 		return inGrace, seq, end
@@ -74,14 +74,14 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 		return 0, false
 	}
 	notifiedAt := s.long.notifiedAt.Load() // when the drain closed the Draining channel
-	quietPeriod := int64(s.c.Quiet)
+	quietPeriod := int64(s.config().Quiet)
 
 	// Even without CloseAfter, a drain closes event streams whose handlers have ignored their contexts. It first waits
 	// for a quiet period after the last other response (answeredAt), which may still be on its way.
-	if s.c.CloseAfter == 0 && t.onlyEventStreams() {
+	if s.config().CloseAfter == 0 && t.onlyEventStreams() {
 		return max(notifiedAt, t.answeredAt.Load()) + quietPeriod, true
 	}
-	if s.c.CloseAfter <= 0 { // not set, or Never
+	if s.config().CloseAfter <= 0 { // not set, or Never
 		return 0, false
 	}
 
@@ -91,23 +91,23 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 // closeAfterEnd returns when CloseAfter ends for the HTTP connection t, in the drain that was announced at notifiedAt.
 // An ordinary request on the connection extends that time: it gets DrainBound from its start.
 func (s *Sockets) closeAfterEnd(t *tracker, notifiedAt int64) int64 {
-	end := notifiedAt + int64(s.c.CloseAfter)
+	end := notifiedAt + int64(s.config().CloseAfter)
 	newest := t.newestOrdinary()
 	if newest.IsZero() {
 		return end
 	}
 
-	latestStart := notifiedAt + int64(s.c.Quiet) // a request that starts later gets no further extension
+	latestStart := notifiedAt + int64(s.config().Quiet) // a request that starts later gets no further extension
 	began := min(int64(newest.Sub(s.epoch)), latestStart)
-	return max(end, began+int64(s.c.DrainBound))
+	return max(end, began+int64(s.config().DrainBound))
 }
 
 // opaqueGraceEnd implements graceEnd for a hijacked or non-HTTP connection.
 func (s *Sockets) opaqueGraceEnd(t *tracker, leftToStop bool) (end int64, closes bool) {
 	// Allow time for the first request, because a graceful stop would mistake a new connection for an idle one.
-	firstRequestDue := t.accepted + int64(s.c.Quiet)
+	firstRequestDue := t.accepted + int64(s.config().Quiet)
 
-	grace := s.c.CloseAfter
+	grace := s.config().CloseAfter
 	switch {
 	case grace < 0: // Never
 		return 0, false

@@ -342,7 +342,7 @@ func TestWhichMethodsWarn(t *testing.T) {
 		}
 		streams(w, r)
 	})
-	s.c.DrainBound = 0 // every request has lasted that long
+	s.config().DrainBound = 0 // every request has lasted that long
 	begin(t, addr, "poll")
 	if list := s.Exec().Warnings(t.Context()); list != nil {
 		t.Errorf("of a long poll: %v", list)

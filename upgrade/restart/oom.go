@@ -31,7 +31,8 @@ func (s *Sockets) raiseOOMScore(pid int) *os.File {
 		_, err = f.WriteString(maxOOMScore)
 	}
 	if err != nil && oomScore(os.Getpid()) != "" {
-		s.c.Logger.Warn("restart: if the new process exhausts memory in its trial, Linux may kill the old one instead", "error", err)
+		s.config().Logger.Warn("restart: if the new process exhausts memory in its trial, "+
+			"Linux may kill the old one instead", "error", err)
 	}
 	return f
 }
@@ -44,8 +45,8 @@ func (s *Sockets) restoreOOMScore(pid int, scoreFile *os.File, score string) {
 	}
 
 	if err := lowerRaisedOOMScore(pid, scoreFile, score); os.IsPermission(err) {
-		s.c.Logger.Warn("restart: a process remains the first that Linux kills if memory runs out; as root, write "+
-			score+" to "+oomScorePath(pid), "error", err)
+		s.config().Logger.Warn("restart: a process remains the first that Linux kills if memory runs out; "+
+			"as root, write "+score+" to "+oomScorePath(pid), "error", err)
 	}
 
 	for _, child := range children.Of(pid) {

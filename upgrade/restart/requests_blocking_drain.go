@@ -115,7 +115,7 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, quietAt int64) {
 	seq = t.seq.Load()
 	rawState := t.state.Load()
 	state := http.ConnState(rawState)
-	quietPeriod := int64(t.s.c.Quiet)
+	quietPeriod := int64(t.s.config().Quiet)
 	silentSince := max(t.silentSince.Load(), t.accepted)
 	recentlyActive := now-silentSince < quietPeriod
 
@@ -206,7 +206,7 @@ func (s *Sockets) connections() []*tracker {
 
 // busyError returns an error that describes the requests and connections that block the drain.
 func (s *Sockets) busyError() *BusyError {
-	busy := &BusyError{Bound: s.c.DrainBound}
+	busy := &BusyError{Bound: s.config().DrainBound}
 	var opaque []*tracker // connections whose requests are invisible: hijacked, or of a server not passed to Attach
 	var withRequests []*tracker
 

@@ -68,7 +68,8 @@ func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra ti
 	late := fmt.Errorf("its time was up (HandOverConfig.Linger is %v)", h.c.Linger)
 	ctx, release := context.WithDeadlineCause(context.WithoutCancel(ctx), at, late)
 	ctx, cancel := context.WithCancelCause(ctx)
-	for reason, grace := range map[context.Context]time.Duration{h.stopEarly: h.s.c.DrainBound, h.urgent: h.s.c.Quiet} {
+	graces := map[context.Context]time.Duration{h.stopEarly: h.s.config().DrainBound, h.urgent: h.s.config().Quiet}
+	for reason, grace := range graces {
 		context.AfterFunc(reason, func() { time.AfterFunc(grace+extra, func() { cancel(context.Cause(h.stopEarly)) }) })
 	}
 	return ctx, func() { cancel(nil); release() }
@@ -111,7 +112,7 @@ func (h *handOver) finishWork(clientsCtx, stopsCtx context.Context) {
 	}
 
 	if retirement.cut != "" {
-		s.c.Logger.Warn("restart: the old process has cut work after its hand-over", "it", retirement.cut)
+		s.config().Logger.Warn("restart: the old process has cut work after its hand-over", "it", retirement.cut)
 	}
 }
 
@@ -148,7 +149,7 @@ func (h *handOver) dismissClients(clients, stops context.Context) {
 		// The Shutdown of an http.Server would drop the next request of a busy connection.
 		poll(clients, func() bool {
 			allAsked := s.countKeepAlive(s.connections()) == 0
-			return allAsked || time.Since(h.begun) >= s.c.Quiet
+			return allAsked || time.Since(h.begun) >= s.config().Quiet
 		})
 		h.hooks.StopServers(stops)
 	}
@@ -242,7 +243,7 @@ func (t *tracker) closeAsRetired() {
 // cutOffLingering stops serving the clients that remain when the old process of a hand-over has waited long enough.
 func (s *Sockets) cutOffLingering(ctx context.Context) {
 	// Stop reading from the idle connections, so that no request begins that would get no answer.
-	freezeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Quiet+freezeTimeout)
+	freezeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.config().Quiet+freezeTimeout)
 	defer cancel()
 	poll(freezeCtx, func() bool {
 		const overdue = false
@@ -272,6 +273,6 @@ func (s *Sockets) needsStopFunction(t *tracker, v verdict) bool {
 	}
 
 	// A stop function would mistake a new connection for an idle one.
-	isNew := v == recent && s.now()-t.accepted < int64(s.c.Quiet)
+	isNew := v == recent && s.now()-t.accepted < int64(s.config().Quiet)
 	return !isNew
 }

@@ -33,7 +33,7 @@ func (s *Sockets) inheritFromManager() {
 		return
 	}
 
-	warn := func(what string) { s.c.Logger.Warn("restart: "+what, listenPID, pid, listenFDs, fds) }
+	warn := func(what string) { s.config().Logger.Warn("restart: "+what, listenPID, pid, listenFDs, fds) }
 	if pid != strconv.Itoa(os.Getpid()) {
 		warn("the sockets of the service manager are for another process, and this one opens its own")
 		return

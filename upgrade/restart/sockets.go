@@ -101,7 +101,7 @@ type Config struct {
 // Sockets manages the listeners, packet connections and files that stay open when the binary is replaced, and tracks
 // their traffic. Create one per process with [New]. All methods may be called concurrently.
 type Sockets struct {
-	c     Config
+	c     atomic.Pointer[Config] // replaced only by control.SetLimits
 	start startup.Start
 	epoch time.Time // the origin of the times that now returns
 	meter *traffic.Meter
@@ -163,7 +163,6 @@ func New(c Config) (*Sockets, error) {
 	}
 
 	s := &Sockets{
-		c:             c,
 		epoch:         time.Now(),
 		meter:         traffic.New(),
 		draining:      make(chan struct{}),
@@ -173,6 +172,7 @@ func New(c Config) (*Sockets, error) {
 		start:         startup.Get(),
 		started:       processStart(),
 	}
+	s.c.Store(&c)
 	s.inherit()
 	s.checkWatchdog()
 
@@ -185,6 +185,9 @@ func New(c Config) (*Sockets, error) {
 	}
 	return s, nil
 }
+
+// config returns the current settings, with their defaults.
+func (s *Sockets) config() *Config { return s.c.Load() }
 
 // complete validates c, and fills in its defaults.
 func (c *Config) complete() error {
@@ -253,7 +256,7 @@ func (s *Sockets) Ready() error {
 		g.open()
 	}
 	if cut > 0 {
-		s.c.Logger.Warn("restart: connections were cut with a request in flight", "connections", cut)
+		s.config().Logger.Warn("restart: connections were cut with a request in flight", "connections", cut)
 	}
 	s.logDrops()
 
@@ -280,7 +283,7 @@ func (s *Sockets) announceReady(parent *parentProcess) {
 		return
 	}
 	if _, err := sdNotify(notifyReady); err != nil {
-		s.c.Logger.Warn("restart: cannot notify the service manager that the server is ready, serving anyway; "+
+		s.config().Logger.Warn("restart: cannot notify the service manager that the server is ready, serving anyway; "+
 			"unset NOTIFY_SOCKET if there is no service manager", notifySocket, startup.Getenv(notifySocket), "error", err)
 	}
 }

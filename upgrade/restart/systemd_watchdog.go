@@ -20,7 +20,7 @@ const (
 func (s *Sockets) checkWatchdog() {
 	pid := startup.Getenv(watchdogPID)
 	if startup.Getenv(watchdogUsec) != "" && pid != "" && pid != strconv.Itoa(os.Getpid()) {
-		s.c.Logger.Warn("restart: the watchdog of the service manager is for another process, "+
+		s.config().Logger.Warn("restart: the watchdog of the service manager is for another process, "+
 			"and this one sends it no keep-alives; if a script starts the server, use exec", watchdogPID, pid)
 	}
 }

@@ -218,7 +218,7 @@ func (t *tracker) noteRead(p []byte) {
 
 	silentSince := t.silentSince.Load()
 	t.resetSilence()
-	if now := t.silentSince.Load(); now-silentSince >= int64(t.s.c.Quiet) {
+	if now := t.silentSince.Load(); now-silentSince >= int64(t.s.config().Quiet) {
 		t.activeSince.Store(now)
 	}
 }

@@ -111,7 +111,7 @@ func (t *tracker) tailAdvances(now int64) bool {
 	}
 
 	// What a client sends after a silence is a ping, and no acknowledgement.
-	quiet := int64(t.s.c.Quiet)
+	quiet := int64(t.s.config().Quiet)
 	wasSilent := t.activeSince.Load()-t.tail.returnedAt >= quiet
 	isSilent := now-max(t.tail.returnedAt, t.silentSince.Load()) >= quiet
 	if !wasSilent && !isSilent {

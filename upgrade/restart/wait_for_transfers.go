@@ -80,7 +80,7 @@ func (c *Config) cutsTransfers() bool { return c.CutRequests || c.CloseAfter > 0
 
 // listTransfers returns the current transfers, oldest first, or none if a drain would cut them.
 func (s *Sockets) listTransfers() (list []transfer) {
-	if s.c.cutsTransfers() {
+	if s.config().cutsTransfers() {
 		return nil
 	}
 
@@ -131,7 +131,7 @@ func (s *Sockets) awaitedTransfers() []transfer {
 
 	// Set the horizon to now if there is none yet. Move it to now while any transfer is too long for a drain, because
 	// the others in progress may turn out to be as long. In both cases, all current transfers are awaited.
-	tooLong := slices.ContainsFunc(list, func(t transfer) bool { return t.outlasts(s.c.DrainBound) })
+	tooLong := slices.ContainsFunc(list, func(t transfer) bool { return t.outlasts(s.config().DrainBound) })
 	if tooLong || w.horizon.IsZero() {
 		w.horizon = time.Now()
 		return list
@@ -143,7 +143,7 @@ func (s *Sockets) awaitedTransfers() []transfer {
 	// A transfer that began after the horizon is not awaited, so the drain may have to wait for it anyway. An
 	// application that has raised DrainBound accepts such a long drain. Waiting for the older transfers first could
 	// double the delay, so none is awaited.
-	if s.c.DrainBound > DefaultDrainBound && slices.ContainsFunc(list, beganAfterHorizon) {
+	if s.config().DrainBound > DefaultDrainBound && slices.ContainsFunc(list, beganAfterHorizon) {
 		return nil
 	}
 	return slices.DeleteFunc(list, beganAfterHorizon)
@@ -180,10 +180,10 @@ func (s *Sockets) checkTransfers(ctx context.Context) error {
 
 // hopelessTransfers returns a *BusyError for the transfers that no drain could finish, or nil if there are none.
 func (s *Sockets) hopelessTransfers() error {
-	e := &BusyError{Bound: s.c.DrainBound}
+	e := &BusyError{Bound: s.config().DrainBound}
 	var conns []*tracker
 	for _, t := range s.listTransfers() {
-		if !t.mayEnd && t.left/hopelessFactor > s.c.DrainBound {
+		if !t.mayEnd && t.left/hopelessFactor > s.config().DrainBound {
 			e.Requests = append(e.Requests, t.Request)
 			e.needed = max(e.needed, t.left)
 			conns = append(conns, t.conn)

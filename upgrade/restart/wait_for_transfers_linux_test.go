@@ -527,7 +527,7 @@ func TestEventStreamDoesNotCutItsNeighbour(t *testing.T) {
 
 func TestDrainAfterAHangIsShort(t *testing.T) {
 	s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
-	s.c.LameDuck = forever
+	s.config().LameDuck = forever
 	s.request("/hang")
 	dial(t, s.gates()[0].Addr().String()) // an idle client would prolong the first phase
 	s.until("the idle client is accepted", func() bool { return len(s.connections()) == 2 })

@@ -17,7 +17,8 @@ func (s *Sockets) warnings(ctx context.Context) (list []error) {
 	if s.h2c.Load() {
 		list = append(list, fixable{
 			error: fmt.Errorf("clients of golang.org/x/net/http2/h2c cannot be asked to disconnect: "+
-				"new clients wait up to %v for their requests, and what is still in flight then is cut", s.c.DrainBound),
+				"new clients wait up to %v for their requests, and what is still in flight then is cut",
+				s.config().DrainBound),
 			text: "The application should set http.Server.Protocols instead of using h2c.NewHandler.",
 		})
 	}

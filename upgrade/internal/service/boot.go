@@ -5,7 +5,6 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -17,29 +16,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// bootSettings are the comparable settings that only Boot reads. Run warns if they have changed since.
-type bootSettings struct {
-	data                                    string
-	lameDuck, drainBound, quiet, closeAfter time.Duration
-	cutRequests, keepChildren               bool
-}
-
-// bootSettings returns the settings that only Boot reads, so that Run can warn if the application changed them too
-// late.
-func (c *Config) bootSettings() bootSettings {
-	return bootSettings{
-		data:         c.Data.Path,
-		lameDuck:     c.Restart.LameDuck,
-		drainBound:   c.Restart.DrainBound,
-		quiet:        c.Restart.Quiet,
-		closeAfter:   c.Restart.CloseAfter,
-		cutRequests:  c.Restart.CutRequests,
-		keepChildren: c.Restart.KeepChildren,
-	}
-}
-
-// Boot reads the journal, which may roll back, prepares the data and takes the sockets over.
+// Boot reads the journal, which may roll back, prepares the data and takes the sockets over. A second call does
+// nothing, because many methods call it implicitly.
 func (s *Service) Boot(c *Config) error {
+	if s.booted != nil {
+		return nil
+	}
 	if c.Product == "" || c.Version == "" {
 		return c.errorf("Config.Product and Config.Version are required: archives name the product they are for")
 	}
@@ -50,6 +32,7 @@ func (s *Service) Boot(c *Config) error {
 	if c.Upgrade.Logger == nil {
 		c.Upgrade.Logger = hclog.Default().Named("upgrade")
 	}
+	s.log.set(c.Upgrade.Logger)
 	c.cleanEnv()
 
 	// The barrier in the upgrade directory keeps a binary from starting on data that it cannot use. Prefer the barrier
@@ -76,7 +59,7 @@ func (s *Service) Boot(c *Config) error {
 	socketConfig := c.Restart
 	socketConfig.AcceptWhenReady = true // Run calls Ready
 	if socketConfig.Logger == nil {
-		socketConfig.Logger = c.Upgrade.Logger
+		socketConfig.Logger = &s.log
 	}
 	c.Sockets, err = restart.New(socketConfig)
 	if err != nil {
@@ -87,8 +70,7 @@ func (s *Service) Boot(c *Config) error {
 	// The application may open its data next, and hang. An automatic rollback in that time needs a restart method.
 	c.Started.LeavesBy(c.Sockets.Exec())
 
-	booted := c.bootSettings()
-	s.booted = &booted
+	s.booted = &bootSettings{data: c.Data, listen: c.Restart.ListenConfig, limits: c.restartLimits()}
 	return nil
 }
 
@@ -105,7 +87,7 @@ func (s *Service) prepareData(c *Config) error {
 	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName),
 		filepath.Join(dir, feedName))
 	if data.Logger == nil {
-		data.Logger = c.Upgrade.Logger
+		data.Logger = &s.log
 	}
 
 	s.data = datacopy.New(data)

@@ -15,7 +15,8 @@ import (
 // CatchUp updates a fleet member to the fleet's target version before the application starts. It calls upgrade.CatchUp
 // with the same defaults as Run, and serves the operator's commands meanwhile. Boot must have been called.
 func (s *Service) CatchUp(ctx context.Context, c *Config) error {
-	if c.Fleet() == nil {
+	s.caughtUpWithoutFleet = c.Fleet() == nil
+	if s.caughtUpWithoutFleet {
 		return nil
 	}
 

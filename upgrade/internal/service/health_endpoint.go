@@ -69,6 +69,9 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 		if cutoff.AfterHang(ctx) { // clients are not served meanwhile, so the delay would only prolong the outage
 			until = time.Now()
 		}
+		if c.HealthDelay == 0 && lameduck.IsOnlyMember(ctx) { // the load balancer could only reject the clients
+			until = time.Now()
+		}
 
 		// The library's own drain starts at once. Until the warning ends, that drain keeps serving, and asks clients to
 		// disconnect.
@@ -100,15 +103,24 @@ func (r *running) withWarning(ctx context.Context) context.Context {
 // it is unauthenticated.
 func (s *Service) Health() http.Handler {
 	s.hasHealthRoute.Store(true)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		traffic.HealthCheck(r.Context())
-		status, word := s.checkHealth(r.Context())
+	return healthRoute{service: s}
+}
 
-		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-		w.Header().Set("Cache-Control", "no-store")
-		w.WriteHeader(status)
-		fmt.Fprintln(w, word)
-	})
+// A healthRoute is the handler that Health returns. RefuseOutdated recognizes it by its type.
+type healthRoute struct{ service *Service }
+
+func (h healthRoute) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	traffic.HealthCheck(r.Context())
+	status, word := h.service.checkHealth(r.Context())
+	respondWithWord(w, status, word)
+}
+
+// respondWithWord sends a response that no cache may keep.
+func respondWithWord(w http.ResponseWriter, status int, word string) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	fmt.Fprintln(w, word)
 }
 
 // checkHealth returns the status and body of the health route.

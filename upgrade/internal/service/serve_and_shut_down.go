@@ -64,10 +64,7 @@ func (s *Service) Run(ctx context.Context, c *Config, app App) error {
 	stopWatching := c.Started.AskedToEndBy(ctx)
 	defer stopWatching()
 
-	if s.booted != nil && *s.booted != c.bootSettings() {
-		c.Upgrade.Logger.Warn("changes of Config.Restart or Config.Data have no effect: " +
-			"make them before Boot and the first Listen")
-	}
+	s.applyLateSettings(c)
 
 	run := &running{Service: s, c: c, app: app, dir: Absolute(c.dir())}
 	if err := run.prepare(ctx); err != nil {
@@ -122,6 +119,7 @@ func (r *running) prepare(ctx context.Context) error {
 	// An application that sets SyncTimeout has chosen to count as healthy even while its replica is behind.
 	r.servesBehind.Store(c.SyncTimeout != 0)
 	r.engine.Store(r.o)
+	r.dataGate.Store(&dataGate{started: c.Started, engine: r.o, holdUntil: time.Now().Add(holdWhileJoining)})
 
 	peerAPI := c.APIConfig(r.o)
 	peerAPI.Authorize = peersOnly
@@ -146,6 +144,9 @@ func (r *running) wrapHooks(engine *upgrade.Config) {
 		r.warnBeforeDrain(c, engine)
 		// Call Outdated once, or a check would warn that it is unused until the health route gets its first request.
 		c.Started.Outdated()
+	}
+	if r.refusesOutdated.Load() {
+		c.Started.Outdated() // likewise
 	}
 	r.answerDuringStop(engine)
 	r.answerWhileDrained(engine)

@@ -25,6 +25,12 @@ type Service struct {
 	restarts       restarts
 	warning        warning
 
+	log                  currentLogger // set by Boot, and again by Run
+	caughtUpWithoutFleet bool          // CatchUp was called while Config.Fleet was nil
+
+	refusesOutdated atomic.Bool              // the application has called RefuseOutdated
+	dataGate        atomic.Pointer[dataGate] // set when the server is about to serve
+
 	mu           sync.Mutex
 	starting     bool
 	peerServer   *http.Server // nil without ServePeers; does not change once starting is set

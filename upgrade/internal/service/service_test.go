@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -85,25 +84,6 @@ func TestServerReturnsInARestart(t *testing.T) {
 		undo()
 		if err := <-ended; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: Run returned %v, want %q", returns, err, want)
-		}
-	}
-}
-
-// Changing a setting that only Boot reads causes a warning after Boot.
-func TestSettingAfterBoot(t *testing.T) {
-	for _, late := range []bool{false, true} {
-		var log bytes.Buffer
-		c := config(t)
-		c.Upgrade.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
-		booted := c.bootSettings()
-		if late {
-			c.Restart.CloseAfter = time.Second
-		}
-		shut := make(chan struct{})
-		ended := run(t, &Service{booted: &booted}, c, func() error { <-shut; return nil })
-		close(shut)
-		if err := <-ended; err != nil || strings.Contains(log.String(), "have no effect") != late {
-			t.Errorf("late %v: Run returned %v, and logged:\n%s", late, err, &log)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package bake_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"log"
@@ -20,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -62,7 +62,7 @@ func application(addr string) {
 	http.HandleFunc("/fatal", func(http.ResponseWriter, *http.Request) { log.Fatal("as requested") })
 
 	if _, err := os.Stat("vouch"); err == nil {
-		self.Upgrade.Readable = func(context.Context, string) error { return nil }
+		self.Upgrade.Readable = upgrade.AlwaysReadable
 	}
 	if err := self.ListenAndServe(&http.Server{Addr: addr}); err != nil {
 		log.Fatal(err)

@@ -40,7 +40,7 @@ func (m *Member) CheckGate() []api.Check {
 		Title: "This server would go on working if it became outdated.",
 		Seen:  "it has no Health route, and has not called Started.Outdated",
 		Why:   "after a commit or NoWayBack, an older binary may damage the shared data",
-		Fix: api.Fix{Text: "set Health for a load balancer, or call Started.Outdated before each job; " +
+		Fix: api.Fix{Text: "wrap the HTTP handler in RefuseOutdated, or call Started.Outdated before each job; " +
 			"and call CatchUp before the application opens the data"},
 	}}
 }
@@ -60,4 +60,11 @@ func (m *Member) NotServing() (reason string, needed int) {
 		reason = reasons.ServerNotReady
 	}
 	return reason, max(1, m.view.MinAvailable)
+}
+
+// IsOnlyMember reports whether the fleet had no other member when this one last read it.
+func (m *Member) IsOnlyMember() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.view.Members) == 1
 }

@@ -362,7 +362,7 @@ func TestMemberReturnsOnlyOnce(t *testing.T) {
 
 // vouching is an application whose data every version can read.
 var vouching = enginetest.App{Edit: func(c *upgrade.Config) {
-	c.Readable = func(context.Context, string) error { return nil }
+	c.Readable = upgrade.AlwaysReadable
 }}
 
 func TestNoReturnToABadRelease(t *testing.T) {

@@ -1,0 +1,121 @@
+package httpserver
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/fleettest"
+)
+
+// migrate makes all binaries before 2.0.0 outdated, as a newer member of the fleet would.
+func migrate(t *testing.T, backend *fleettest.Memory) {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), "hello")
+	if err := os.WriteFile(binary, []byte("newer"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	newer, err := upgrade.BootAt(binary, upgrade.Identity{Product: "hello", Version: "2.0.0"}, upgrade.Process{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	fleet := backend.Handle()
+	newer.InFleet(func() upgrade.Fleet { return fleet })
+	if err := newer.NoWayBack(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRefuseOutdatedKeepsTheLibrarysRoutes(t *testing.T) {
+	for name, handler := range map[string]func(*Server) http.Handler{
+		"plain handler": func(*Server) http.Handler { return appHandler },
+		"API on a Mux behind middleware": func(s *Server) http.Handler {
+			s.Mux = http.NewServeMux()
+			s.Mux.Handle("/", appHandler)
+			return http.MaxBytesHandler(s.Mux, 1<<20)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			backend := fleettest.NewMemory(fleettest.MemoryConfig{})
+			s := config(t)
+			s.Fleet = backend.Handle()
+			s.Health = "/healthz"
+			s.HealthDelay = -1
+			s.Admin = func(*http.Request) error { return nil }
+			host, _ := begin(t, s, &http.Server{Handler: s.RefuseOutdated(handler(s))})
+			awaitAnswer(t, host, "/orders", "200 host: /orders")
+
+			migrate(t, backend)
+			awaitAnswer(t, host, "/orders", "503 outdated")
+			awaitAnswer(t, host, "/healthz", "503 outdated")
+			code, body := get(t, "http://"+host+statusPath)
+			if code != http.StatusOK || !strings.Contains(body, "2.0.0") {
+				t.Errorf("the status: %d %s", code, body)
+			}
+		})
+	}
+}
+
+// A slowFleet takes a while for every read of its record.
+type slowFleet struct{ upgrade.Fleet }
+
+func (f slowFleet) Record() tracking.Store { return slowRecord{f.Fleet.Record()} }
+
+type slowRecord struct{ tracking.Store }
+
+func (r slowRecord) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+	time.Sleep(50 * time.Millisecond)
+	return r.Store.Load(ctx, key)
+}
+
+// The first request has waited in the kernel's queue, so it arrives before the member has heard from its fleet.
+func TestRefuseOutdatedAtTheFirstRequest(t *testing.T) {
+	for _, test := range []struct {
+		name     string
+		fleet    func(*testing.T, *fleettest.Memory) upgrade.Fleet
+		wantCode int
+	}{
+		{
+			name:     "standalone",
+			fleet:    func(*testing.T, *fleettest.Memory) upgrade.Fleet { return nil },
+			wantCode: http.StatusOK,
+		},
+		{
+			name:     "slow database",
+			fleet:    func(_ *testing.T, m *fleettest.Memory) upgrade.Fleet { return slowFleet{m.Handle()} },
+			wantCode: http.StatusOK,
+		},
+		{
+			name: "unreachable database",
+			fleet: func(_ *testing.T, m *fleettest.Memory) upgrade.Fleet {
+				m.SetAway(true)
+				return m.Handle()
+			},
+			wantCode: http.StatusOK,
+		},
+		{
+			name: "outdated",
+			fleet: func(t *testing.T, m *fleettest.Memory) upgrade.Fleet {
+				migrate(t, m)
+				return slowFleet{m.Handle()}
+			},
+			wantCode: http.StatusServiceUnavailable,
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := config(t)
+			s.Fleet = test.fleet(t, fleettest.NewMemory(fleettest.MemoryConfig{}))
+			host, _ := begin(t, s, &http.Server{Handler: s.RefuseOutdated(appHandler)})
+			if code, body := get(t, "http://"+host+"/orders"); code != test.wantCode {
+				t.Errorf("%d %s, want %d", code, body, test.wantCode)
+			}
+		})
+	}
+}
