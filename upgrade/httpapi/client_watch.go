@@ -112,6 +112,8 @@ type watch struct {
 	quick       int       // consecutive responses that came immediately and had no change
 
 	noQuorum error // the refusal of a server that has reported no quorum in this round of an outage
+
+	acceptedSince time.Time // since when a server that has joined a fleet has looked accepted; otherwise zero
 }
 
 // emit yields e with the current run and status. It returns errStop if the caller has stopped iterating.
@@ -132,6 +134,12 @@ func (w *watch) follow(ctx context.Context) error {
 		status, err := w.poll(ctx, server)
 		if ctx.Err() != nil {
 			return fmt.Errorf("httpapi: watch: %w", context.Cause(ctx))
+		}
+		if err == nil && w.joinedFleet(status) {
+			if end := w.endOfConversion(status); end != nil {
+				return end
+			}
+			err = onTrialInFleet(server)
 		}
 		if err == nil {
 			err = w.checkUsable(server, status)
