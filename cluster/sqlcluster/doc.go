@@ -1,10 +1,6 @@
 // Package sqlcluster coordinates the upgrades of a fleet of identical servers through PostgreSQL. It stores their
 // membership, their shared upgrade state (the record) and release archives. It implements upgrade.Fleet over a *sql.DB,
-// and imports no driver. Give it its own pool, which the application cannot exhaust:
-//
-//	fleetDB, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
-//	...
-//	self.Fleet = sqlcluster.New(fleetDB, sqlcluster.Config{})
+// and imports no driver. Give it its own pool, which the application cannot exhaust, as the example does.
 //
 // # The database
 //

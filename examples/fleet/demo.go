@@ -163,7 +163,7 @@ func (d *demo) start(ctx context.Context) error {
 func (d *demo) add(ctx context.Context) (s *server, err error) {
 	id := fmt.Sprintf("m%d", len(d.servers)+1)
 	s = &server{dir: filepath.Join(d.Dir, id), database: d.database.url, rehearsal: rehearsal{
-		ID: id, Schema: d.database.schema, Unwatched: true,
+		ID: id, Schema: d.database.schema, Unwatched: true, CatchUp: true,
 		Heartbeat: 500 * time.Millisecond, HealthDelay: 3 * checkEvery, MinHealthy: time.Second,
 	}}
 	if d.broken == breakErrors {

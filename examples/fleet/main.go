@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"log"
 	"net/http"
@@ -26,25 +27,35 @@ var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "shop", Version: version, Keys: []string{"release.pub"}})
 
-	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // connects lazily, so an outage does not prevent a start
+	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // connects lazily, so nothing is used before CatchUp
 	if err != nil {
 		log.Fatal(err)
 	}
 	db.SetMaxOpenConns(10)
 	db.SetMaxIdleConns(10)
 	s := &shop{db: db}
-	http.HandleFunc("POST /orders", s.order)
+	http.Handle("POST /orders", self.RefuseOutdated(http.HandlerFunc(s.order)))
 
 	fleetDB, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // a separate pool, which a bad release cannot exhaust
 	if err != nil {
 		log.Fatal(err)
 	}
-	self.Fleet = sqlcluster.New(fleetDB, sqlcluster.Config{})
+	self.Fleet = sqlcluster.New(fleetDB, sqlcluster.Config{Name: os.Getenv("ENVIRONMENT")})
 	self.Health = "/healthz"              // for the load balancer: 503 from a few seconds before a restart
 	self.Upgrade.Zone = os.Getenv("ZONE") // for --by-zone
 	self.Upgrade.Ready = s.migrate        // a release that cannot migrate gets no clients, and is rolled back
 
-	rehearse(self, fleetDB) // for the demo and the tests: leave this line out of your copy
+	rehearse(self, fleetDB, s) // for the demo and the tests: leave this line out of your copy
+
+	// A server from an old image installs the fleet's version before it touches the data.
+	err = self.CatchUp(context.Background())
+	if errors.Is(err, context.Canceled) { // SIGTERM
+		return
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+
 	addr := cmp.Or(os.Getenv("SHOP_ADDR"), "127.0.0.1:8080")
 	if err := self.ListenAndServe(&http.Server{Addr: addr}); err != nil {
 		log.Fatal(err)

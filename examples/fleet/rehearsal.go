@@ -37,12 +37,12 @@ type rehearsal struct {
 	NewID     bool // uses a new member ID at every start
 	Traced    bool // logs its writes of the run to traceFile
 	Daemon    bool // serves with package daemon
-	CatchUp   bool // calls CatchUp before it serves
+	CatchUp   bool // calls CatchUp like a real server, instead of catching up while it serves
 }
 
 // rehearse connects the server to the demo and the tests. If there is a subcommand, it runs that and exits. If the demo
 // or a test has started the server, it shortens the waits and enables fault injection. Otherwise it does nothing.
-func rehearse(self *httpserver.Server, db *sql.DB) {
+func rehearse(self *httpserver.Server, db *sql.DB, s *shop) {
 	if len(os.Args) > 1 {
 		os.Exit(commands(self))
 	}
@@ -59,13 +59,14 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	http.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(version)) })
 
 	if settings.Daemon {
-		must(serveAsDaemon(self.Config))
+		must(serveAsDaemon(self.Config, s))
 		os.Exit(0)
 	}
-	if settings.CatchUp {
-		must(self.CatchUp(context.Background()))
-	}
 	injectFaults(self)
+	if !settings.CatchUp {
+		must(self.ListenAndServe(&http.Server{Addr: os.Getenv("SHOP_ADDR")}))
+		os.Exit(0)
+	}
 }
 
 // configureFleet sets the fleet that self joins, and its ID there.
@@ -128,7 +129,7 @@ func (r *rehearsal) configurePage(self *httpserver.Server) {
 }
 
 // serveAsDaemon serves the same routes with package daemon, as an application without package httpserver would.
-func serveAsDaemon(c httpserver.Config) error {
+func serveAsDaemon(c httpserver.Config, s *shop) error {
 	self := daemon.New(daemon.Config{Product: c.Product, Version: c.Version, Keys: c.Keys, Upgrade: c.Upgrade})
 	self.Fleet = c.Fleet
 	self.HealthDelay = c.HealthDelay
@@ -138,8 +139,14 @@ func serveAsDaemon(c httpserver.Config) error {
 		return err
 	}
 
-	http.Handle(c.Health, self.Health())
-	srv := &http.Server{}
+	data := http.NewServeMux()
+	data.Handle(c.Health, self.Health())
+	data.HandleFunc("POST /orders", s.order)
+
+	routes := http.NewServeMux()
+	routes.Handle("/", self.RefuseOutdated(data))
+	routes.Handle("GET /version", http.DefaultServeMux)
+	srv := &http.Server{Handler: routes}
 	self.Add(func() error { return srv.Serve(listener) }, srv.Shutdown)
 	return self.Run(context.Background())
 }
