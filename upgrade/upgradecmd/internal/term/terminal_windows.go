@@ -1,7 +1,6 @@
 package term
 
 import (
-	"io"
 	"os"
 
 	"golang.org/x/sys/windows"
@@ -9,9 +8,6 @@ import (
 
 // resizeSignals is empty: the size is asked for at every redraw.
 var resizeSignals []os.Signal
-
-// IsForegroundJob reports false, because a console does not show whether a person or a script has started the process.
-func IsForegroundJob(io.Reader) bool { return false }
 
 // enableEscapes makes the console f interpret escape sequences. A console without that support prints them literally.
 func enableEscapes(f *os.File) {
