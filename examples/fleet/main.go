@@ -40,7 +40,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	self.Fleet = sqlcluster.New(fleetDB, sqlcluster.Config{Name: os.Getenv("ENVIRONMENT")})
+	self.Fleet = sqlcluster.New(fleetDB, sqlcluster.Config{Name: os.Getenv("SHOP_ENVIRONMENT")})
 	self.Health = "/healthz"              // for the load balancer: 503 from a few seconds before a restart
 	self.Upgrade.Zone = os.Getenv("ZONE") // for --by-zone
 	self.Upgrade.Ready = s.migrate        // a release that cannot migrate gets no clients, and is rolled back

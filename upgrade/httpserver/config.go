@@ -60,8 +60,8 @@ type Config struct {
 	HealthDelay time.Duration
 
 	// Data, if its Path is set, names data to copy before a new version opens it. Also set its Check, which decides
-	// whether a rollback needs the copy. Open the data after [Server.Boot]. If Data changes after Boot, the server
-	// serves, but refuses upgrades.
+	// whether a rollback needs the copy. Open the data after [Server.Boot]. A change after Boot has no effect, and
+	// is logged.
 	Data datacopy.Config
 
 	// Upgrade holds the hooks, limits and other settings of the upgrade engine. Unset fields get defaults for a

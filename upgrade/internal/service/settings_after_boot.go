@@ -1,8 +1,6 @@
 package service
 
 import (
-	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -10,7 +8,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // bootSettings are the settings that Boot has used. Of these, only the limits can still change.
@@ -32,7 +29,7 @@ func (c *Config) restartLimits() socketcontrol.Limits {
 }
 
 // applyLateSettings brings into effect what the application has set since Boot, and names what it has set too late. No
-// such mistake keeps the server from serving.
+// such mistake keeps the server from serving or upgrading, because released programs may contain it.
 func (s *Service) applyLateSettings(c *Config) {
 	if s.booted == nil { // the application has set Started and Sockets itself
 		return
@@ -53,24 +50,10 @@ func (s *Service) applyLateSettings(c *Config) {
 		log.Warn("Config.Fleet was set after CatchUp, so an outdated binary can open the data: set it before")
 	}
 
-	if err := s.booted.checkData(c); err != nil {
-		log.Error("upgrades are refused", "error", err)
-		c.Upgrade.Disabled = errors.Join(c.Upgrade.Disabled, err)
+	// The application may have opened the data by now, so it is too late to copy or restore it.
+	if field := changedDataField(&s.booted.data, &c.Data); field != "" {
+		log.Warn("Config.Data." + field + " was set after Boot, and has no effect: set it right after New")
 	}
-}
-
-// checkData returns an error if Config.Data has changed since Boot. The application may have opened the data by now, so
-// it is too late to copy or restore it, and an upgrade would lack the protection that the application has asked for.
-func (b *bootSettings) checkData(c *Config) error {
-	field := changedDataField(&b.data, &c.Data)
-	if field == "" {
-		return nil
-	}
-	if binfile.IsSet(c.Product, binfile.NoUpgrade) { // a packaged server makes no copies
-		return nil
-	}
-	return fmt.Errorf("%s: Config.Data.%s was set after Boot, too late to protect the data: "+
-		"set Config.Data right after New", c.Package, field)
 }
 
 // changedDataField returns the name of the first field that differs and concerns the copies, or "".

@@ -2,7 +2,6 @@ package service
 
 import (
 	"bytes"
-	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -32,11 +31,10 @@ func serveUntilStopped(t *testing.T, s *Service, c *Config) (stop func()) {
 func TestSettingsThatComeTooLateAreNamed(t *testing.T) {
 	check := func(string) error { return nil }
 	for _, test := range []struct {
-		name        string
-		atBoot      datacopy.Config
-		change      func(*Service, *Config)
-		wantLog     string
-		wantRefusal string
+		name    string
+		atBoot  datacopy.Config
+		change  func(*Service, *Config)
+		wantLog string
 	}{
 		{name: "nothing", atBoot: datacopy.Config{Path: "db", Check: check}, change: func(*Service, *Config) {}},
 		{name: "a limit", change: func(_ *Service, c *Config) { c.Restart.CloseAfter = time.Second }},
@@ -51,17 +49,15 @@ func TestSettingsThatComeTooLateAreNamed(t *testing.T) {
 			wantLog: "Config.Restart.ListenConfig was set after Boot",
 		},
 		{
-			name:        "the data",
-			change:      func(_ *Service, c *Config) { c.Data.Path = "db" },
-			wantLog:     "Config.Data.Path was set after Boot",
-			wantRefusal: "Config.Data.Path was set after Boot",
+			name:    "the data",
+			change:  func(_ *Service, c *Config) { c.Data.Path = "db" },
+			wantLog: "Config.Data.Path was set after Boot",
 		},
 		{
-			name:        "the check of the data",
-			atBoot:      datacopy.Config{Path: "db"},
-			change:      func(_ *Service, c *Config) { c.Data.Check = check },
-			wantLog:     "Config.Data.Check was set after Boot",
-			wantRefusal: "Config.Data.Check was set after Boot",
+			name:    "the check of the data",
+			atBoot:  datacopy.Config{Path: "db"},
+			change:  func(_ *Service, c *Config) { c.Data.Check = check },
+			wantLog: "Config.Data.Check was set after Boot",
 		},
 		{
 			name: "the fleet",
@@ -85,15 +81,9 @@ func TestSettingsThatComeTooLateAreNamed(t *testing.T) {
 			test.change(s, c)
 
 			stop := serveUntilStopped(t, s, c)
-			if test.wantRefusal != "" {
-				report, err := s.Orchestrator().Check(t.Context(), upgrade.CheckOptions{})
-				if err != nil || report.Ready || !strings.Contains(fmt.Sprint(report.Checks), test.wantRefusal) {
-					t.Errorf("the check does not name the field: %+v, %v", report, err)
-				}
-			}
 			stop()
 
-			if refused := c.Upgrade.Disabled != nil; refused != (test.wantRefusal != "") {
+			if c.Upgrade.Disabled != nil {
 				t.Errorf("upgrades are disabled by: %v", c.Upgrade.Disabled)
 			}
 			complains := strings.Contains(log.String(), "Config.")
