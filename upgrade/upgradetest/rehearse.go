@@ -15,7 +15,8 @@ import (
 // A Rehearsal describes the server that [Rehearse] tests. Set Request, Check, and either Revision or Old and New.
 //
 // In Args, Env, Files and BuildFlags, {addr} stands for the address on which the server must listen, {host} and
-// {port} for its parts, {dir} for the working directory, and {key} for a throw-away public key.
+// {port} for its parts, {dir} for the working directory, and {key} for a throw-away public key. {host} is a
+// loopback IP of this test, on which the server may open more ports. HOME is the working directory.
 type Rehearsal struct {
 	// Revision is the Git revision of the old version, such as "v1.4.0". The new version is the working tree.
 	// Both builds get a throw-away key in place of each public key in the old version's source.

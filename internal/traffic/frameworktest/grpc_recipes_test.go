@@ -31,6 +31,8 @@ func reportCalls(request func(name string) (done func(error))) grpc.UnaryServerI
 
 // endAtDraining returns an interceptor that ends every stream when a restart begins, so that its client reconnects.
 // Install it with grpc.StreamInterceptor(endAtDraining(self.Sockets)).
+//
+// This also ends short streaming calls. To let them finish, wait up to a second for done before returning the error.
 func endAtDraining(sockets *restart.Sockets) grpc.StreamServerInterceptor {
 	return func(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 		done := make(chan error, 1)
