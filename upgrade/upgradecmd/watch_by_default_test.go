@@ -23,7 +23,7 @@ func TestWatchByDefault(t *testing.T) {
 			text := r.text()
 
 			returnedEarly := strings.Contains(text, "has not finished")
-			hasResult := strings.Contains(text, "finished: ")
+			hasResult := strings.Contains(text, "rolled back: ") || strings.Contains(text, "finished: ")
 			if r.code != CodeOK || hasResult != tc.waits || returnedEarly == tc.waits {
 				t.Errorf("exit code %d, want 0 with waiting %v:\n%s", r.code, tc.waits, text)
 			}
