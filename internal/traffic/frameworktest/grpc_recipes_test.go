@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -31,8 +32,6 @@ func reportCalls(request func(name string) (done func(error))) grpc.UnaryServerI
 
 // endAtDraining returns an interceptor that ends every stream when a restart begins, so that its client reconnects.
 // Install it with grpc.StreamInterceptor(endAtDraining(self.Sockets)).
-//
-// This also ends short streaming calls. To let them finish, wait up to a second for done before returning the error.
 func endAtDraining(sockets *restart.Sockets) grpc.StreamServerInterceptor {
 	return func(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 		done := make(chan error, 1)
@@ -41,6 +40,12 @@ func endAtDraining(sockets *restart.Sockets) grpc.StreamServerInterceptor {
 		case err := <-done:
 			return err
 		case <-sockets.Draining():
+		}
+
+		select {
+		case err := <-done: // a short streaming call still finishes
+			return err
+		case <-time.After(time.Second):
 			return status.Error(codes.Unavailable, "the server restarts")
 		}
 	}
