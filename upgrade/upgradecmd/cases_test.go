@@ -254,7 +254,7 @@ func olderArchive(s *script) {
 // soaking scripts the routine wait for a healthy new binary.
 func soaking(s *script) {
 	s.Begin.Status["waiting"] = map[string]any{"gate": "C", "reason": "Soaking", "member": "m3", "since": "@-4s", "until": "@6s",
-		"message": "m3 is healthy; it must stay healthy for 10s", "do": "nothing"}
+		"message": "m3 is on trial; it must pass its health checks for 10s", "do": "nothing"}
 	s.Begin.Members["m2"]["healthy"], s.Begin.Members["m3"]["healthy"] = true, true
 }
 

@@ -159,7 +159,12 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	if body.sentAll() { // a server that has the archive already may answer without reading it
 		text := term.SizeText(file.Size) + " to " + server + " in " + term.TookText(body.took(began)) +
 			", sha256 " + term.ShortDigest(string(file.Digest), 6, 4)
-		s.done("uploaded", text, map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy})
+		s.reporter.Done(screen.Step{
+			Word:    "uploaded",
+			Text:    text,
+			Fields:  map[string]any{"bytes": file.Size, "digest": file.Digest, "to": before.ObservedBy},
+			LogOnly: s.cmd.Name() != "stage", // in a deploy, the line about staging implies the upload
+		})
 	}
 	s.reportStaged(ctx, c, file, before, staged)
 	return staged, nil

@@ -334,8 +334,11 @@ func TestRestartAtOnce(t *testing.T) {
 		s.Run[0].After = "1ms"
 	}
 	r := run(t, setup{script: "alone-staged", single: true, width: 80, change: atOnce, args: []string{"upgrade", "start", "--watch"}})
-	if text := r.text(); r.code != CodeOK || strings.Count(text, "is restarting") == 0 || strings.Contains(text, "lost") || strings.Contains(text, "again through") {
-		t.Errorf("exit code %d\n%s", r.code, text)
+
+	shown := r.screen.Written() // only the live display mentions a planned restart
+	unplanned := strings.Contains(shown, "lost") || strings.Contains(shown, "again through")
+	if r.code != CodeOK || !strings.Contains(shown, "is restarting") || unplanned {
+		t.Errorf("exit code %d\n%s", r.code, shown)
 	}
 }
 

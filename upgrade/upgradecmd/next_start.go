@@ -15,9 +15,14 @@ import (
 // dataCopyCheck is the ID of the check that warns of data that a rollback would not restore.
 const dataCopyCheck = "data-copy"
 
-// confirmNextStart prints the warnings that a server may fail to restart, or that a rollback would not restore its
-// data, and asks whether to continue. Without a terminal it only prints them, because many such servers do restart.
+// confirmNextStart prints the warnings among checks. If a server may fail to restart, or a rollback would not restore
+// its data, it asks whether to continue. Without a terminal it only prints them, because many such servers do restart.
 func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) error {
+	minor := slices.DeleteFunc(slices.Clone(checks), func(c api.Check) bool { return !isMinorWarning(c) })
+	if len(minor) > 0 {
+		s.printText(func(v term.View) []string { return screen.CheckWarningLines(v, minor) })
+	}
+
 	warned := slices.DeleteFunc(slices.Clone(checks), func(c api.Check) bool { return !needsConsent(c) })
 	if len(warned) == 0 {
 		return nil
@@ -26,7 +31,13 @@ func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) erro
 	return s.confirmRestart(ctx)
 }
 
-// needsConsent reports whether c is such a warning.
+// isMinorWarning reports whether c is a warning about which no question is asked. A downgrade has its own question.
+func isMinorWarning(c api.Check) bool {
+	warns := c.Result == api.Fail && c.Severity == api.Warning
+	return warns && !needsConsent(c) && c.ID != api.CheckOlder
+}
+
+// needsConsent reports whether c warns that a server may fail to restart, or of data that a rollback cannot restore.
 func needsConsent(c api.Check) bool {
 	relevant := c.ID == api.CheckNextStart || c.ID == dataCopyCheck
 	return relevant && c.Result == api.Fail && c.Severity == api.Warning

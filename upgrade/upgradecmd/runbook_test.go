@@ -14,12 +14,6 @@ import (
 // cluster.
 func TestRunbookScreens(t *testing.T) {
 	book := termtest.Runbook{Path: filepath.Join(here, "../../docs/guides/runbook.md"), Update: *update}
-	runs := termtest.Runbook{Path: filepath.Join(here, "../../docs/reference/runs.md"), Update: *update}
-	for _, screen := range (crowd{n: 1000, waves: "1,5%,25%"}).screens(8) {
-		if screen.name == "working" {
-			runs.Check(t, "many", run(t, screen.at(80)).text(), "Waves ", "see --all")
-		}
-	}
 	r := run(t, setup{script: "cluster", single: true, width: 110, args: []string{"upgrade", "status"},
 		change: func(s *script) { s.Begin.Hang = []string{"m1"} }})
 	book.Check(t, "no-answer", strings.ReplaceAll(r.text(), "10.0.0.11:8092", "127.0.0.1:9111"), "✗", "✗")

@@ -29,6 +29,7 @@ type watch struct {
 	acted func(api.Status) // reports the request's success, at the next event
 
 	digest        screen.Digest
+	log           screen.LogFilter
 	outage        *screen.Outage
 	cancel        *tracking.Line // the transcript line that announced a cancellation
 	wantsRollback bool           // this command requested the rollback
@@ -40,8 +41,21 @@ type watch struct {
 const patience = 61 * time.Minute
 
 // follow displays the progress of the run in w.last until that run ends, and returns the final status. over is false if
-// the run was removed or replaced instead.
+// the run was removed or replaced instead. Of the last events, it omits those that the run's result is about to state.
 func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err error) {
+	status, over, err = w.followEvents(ctx)
+
+	resultFollows := err == nil && over && w.announcedRollback(&status) == nil
+	if resultFollows {
+		w.showLines(w.log.End(&status))
+	} else {
+		w.showLines(w.log.Flush())
+	}
+	return status, over, err
+}
+
+// followEvents displays each event of the run in w.last, and returns the same as follow.
+func (w *watch) followEvents(ctx context.Context) (status api.Status, over bool, err error) {
 	opts := httpapi.WatchOptions{Run: w.runID(), After: w.seq, Patience: patience}
 	// w.act sends the command's own request, such as start or cancel. Success clears w.act, so read it before the loop.
 	onlyWatches := w.act == nil
@@ -163,10 +177,13 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 		if event.Line.Type == "run.cancelling" {
 			w.cancel = &event.Line // for the final message, if the run disappears
 		}
-		if brief {
+		switch {
+		case brief:
 			w.showDigestOfLine(event.Line)
-		} else {
+		case w.s.json:
 			reporter.Line(event.Line)
+		default:
+			w.showLines(w.log.Line(status, event.Line))
 		}
 
 	case httpapi.EventGap: // the log lines from event.From to event.To are lost
@@ -180,6 +197,7 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 		if w.gone(status) { // the watched run was removed or replaced
 			return
 		}
+		w.showLines(w.log.Status(status))
 		reporter.Status(*status, heard)
 		if brief {
 			w.showDigestOfStatus(status)
@@ -195,6 +213,13 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 	case httpapi.EventBack:
 		reporter.Found(w.endOutage(event, status, brief))
 		reporter.Status(*status, heard)
+	}
+}
+
+// showLines prints lines of the event log.
+func (w *watch) showLines(lines []tracking.Line) {
+	for _, l := range lines {
+		w.s.reporter.Line(l)
 	}
 }
 

@@ -21,6 +21,8 @@ type restartRequest struct {
 	drained   bool      // clients are drained, or will be in Restart on a standalone server
 	overdue   string    // describes the requests that outlasted the drain of a rollback
 
+	failedDrains time.Duration // total length of this turn's failed drains, during which clients were not accepted
+
 	unanswered      int       // consecutive requests that got no answer in time
 	unansweredNonce string    // nonce of the last unanswered request
 	retryAt         time.Time // earliest time to repeat an unanswered request
@@ -37,6 +39,7 @@ func (t *Turn) observeRequest(local *decide.Local, run string, own *tracking.Tur
 		request.unanswered = 0
 		request.unansweredNonce = ""
 		request.retryAt = time.Time{}
+		request.failedDrains = 0
 	}
 
 	lease := t.departure.Lease()
@@ -146,6 +149,7 @@ func (t *Turn) checkAndDrain(ctx context.Context, v *decide.View) (ok bool, err 
 // drain calls the application's Drain hook to finish open requests. If the hook fails, ok is false, and drain records
 // that in the turn. In a rollback, a failure of the hook does not stop the turn.
 func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
+	began := time.Now()
 	overdue, err := t.departure.Drain(t.markHang(ctx), kindOf(ctx))
 	if err == nil && ctx.Err() == nil {
 		t.editRequest(func(r *restartRequest) {
@@ -156,6 +160,7 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	}
 
 	t.Undrain()
+	t.editRequest(func(r *restartRequest) { r.failedDrains += time.Since(began) })
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
@@ -169,7 +174,11 @@ func (t *Turn) recordFailedDrain(ctx context.Context, v *decide.View, cause erro
 		return t.returnToPrepared(ctx, v, "keeps serving until a long request has finished", 0)
 	}
 	if v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
-		return t.fail(ctx, v, reasons.DrainFailed, "could not drain its clients: "+cause.Error())
+		text := "could not drain its clients: " + cause.Error()
+		if stall := t.currentRequest().failedDrains.Round(time.Second); stall > 0 {
+			text = fmt.Sprintf("held up new clients for %v in total, and %s", stall, text)
+		}
+		return t.fail(ctx, v, reasons.DrainFailed, text)
 	}
 	return t.returnToPrepared(ctx, v, "clients did not finish, retrying: "+cause.Error(), 1)
 }

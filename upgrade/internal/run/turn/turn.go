@@ -125,6 +125,7 @@ func (t *Turn) Apply(ctx context.Context, v *decide.View, s decide.Step) error {
 func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(decide.View) decide.Step) error {
 	// Outside waves, v is probably still current, so try it first. In waves, a write from v would likely conflict.
 	if !v.InWaves() {
+		v.Now = time.Now().UTC() // the step happens after the work, which may have taken long
 		err := t.Apply(ctx, &v, step(v))
 		if !errors.Is(err, tracking.ErrConflict) {
 			return err

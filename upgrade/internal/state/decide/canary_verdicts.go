@@ -263,9 +263,9 @@ func analysisWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting
 		Gate:    GateHealth,
 		Reason:  reasons.Soaking,
 		Member:  turn.Member,
-		Message: turn.Member + " is healthy; canary analysis " + activity,
+		Message: turn.Member + " is on trial; canary analysis " + activity,
 		Until:   rejoin.AnalyzedUntil,
-		Owner:   "when it is accepted at the latest, if it stays healthy",
+		Owner:   "when it is accepted at the latest, unless it fails",
 		Do:      "nothing",
 	}
 }

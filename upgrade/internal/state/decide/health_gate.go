@@ -79,9 +79,9 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tr
 			Gate:    GateHealth,
 			Reason:  reasons.Soaking,
 			Member:  id,
-			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", id, formatDuration(minHealthy)),
+			Message: fmt.Sprintf("%s is on trial; it must pass its health checks for %s", id, formatDuration(minHealthy)),
 			Until:   v.Now.Add(minHealthy - healthyFor),
-			Owner:   "when it is accepted, if it stays healthy",
+			Owner:   "when it is accepted, unless it fails",
 			Do:      "nothing",
 		}
 	}
@@ -95,7 +95,7 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tr
 
 // acceptanceText returns the transcript line for a member that has passed its trial, with any canary verdict.
 func (v *View) acceptanceText(id string) string {
-	const prefix = "accepted, was healthy for "
+	const prefix = "accepted after passing its health checks for "
 
 	result := v.analysisOf(id)
 	if result == nil {
@@ -109,7 +109,7 @@ func (v *View) acceptanceText(id string) string {
 	case tracking.VerdictPending:
 		return text
 	case tracking.VerdictDegraded:
-		return text + " by its health checks, but " + result.Version + " " + result.Text
+		return text + ", but " + result.Version + " " + result.Text
 	}
 	return text + "; " + result.Version + " " + result.Text
 }

@@ -79,7 +79,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 	}
 
 	return map[string]Reason{
-		reasons.Soaking:        wait(Routine, "healthy, and has to stay healthy", ""),
+		reasons.Soaking:        wait(Routine, "the new binary is on trial", ""),
 		reasons.LeaderGoesLast: wait(Routine, "the leader restarts last", ""),
 		reasons.LeaderOnTrial:  wait(Routine, "the new leader is on trial", ""),
 		reasons.OtherInFlight:  wait(Routine, "another member is being upgraded", ""),
@@ -122,7 +122,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.PrerequisiteFailed: contained("a check failed", "fix the failed check on the member", Retry),
 		reasons.PrepareFailed:      contained("the new binary could not be prepared", fixError, Retry),
 		reasons.NoSpace:            contained("the disk is full", "free disk space on the member", Retry),
-		reasons.DrainFailed:        contained("requests did not finish", "disconnect the reported clients", Retry),
+		reasons.DrainFailed:        contained("requests did not finish", "remove what blocks the drain", Retry),
 
 		reasons.RestartFailed:       fails("the restart failed", fixError, Retry),
 		reasons.NoWayBack:           fails("the new binary failed, and cannot be rolled back", checkLog, NewRelease),

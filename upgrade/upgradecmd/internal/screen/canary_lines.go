@@ -11,6 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
+const canaryIndent = "         "
+
 // verdictText returns the verdict of canary analysis for display, such as "not judged".
 func verdictText(a tracking.Analysis) string {
 	return term.Clean(strings.ReplaceAll(a.Verdict, "-", " "))
@@ -25,21 +27,26 @@ func canaryLines(v term.View, s *api.Status) []string {
 		return []string{canaryPlain(v, *s.Analysis)}
 	}
 
-	const indent = "         "
 	evidence := s.Analysis.Evidence
-	text := verdictPrefix(v, s) + term.Clean(evidence.Version+" "+evidence.Text)
-	lines := term.Wrap("Canary   ", indent, text, v.Width)
+	lines := verdictLines(v, s)
 	if s.Analysis.Route != "" {
-		lines = append(lines, indent+"worst route: "+term.Clean(s.Analysis.Route))
+		lines = append(lines, canaryIndent+"worst route: "+term.Clean(s.Analysis.Route))
 	}
 
 	if !situation.HasTraffic(evidence) {
 		return lines
 	}
 	if v.Brief {
-		return append(lines, term.Wrap(indent, indent, situation.Comparison(evidence), v.Width)...)
+		return append(lines, term.Wrap(canaryIndent, canaryIndent, situation.Comparison(evidence), v.Width)...)
 	}
-	return append(lines, trafficTable(indent, evidence)...)
+	return append(lines, trafficTable(canaryIndent, evidence)...)
+}
+
+// verdictLines formats the verdict of canary analysis for a terminal.
+func verdictLines(v term.View, s *api.Status) []string {
+	evidence := s.Analysis.Evidence
+	text := verdictPrefix(v, s) + term.Clean(evidence.Version+" "+evidence.Text)
+	return term.Wrap("Canary   ", canaryIndent, text, v.Width)
 }
 
 // verdictPrefix returns the words that introduce the result of canary analysis, such as "degraded on m2: ".
@@ -98,20 +105,4 @@ func canaryPlain(v term.View, s api.StatusAnalysis) string {
 		line += "  route=" + term.Quote(s.Route)
 	}
 	return line + "  text=" + term.Quote(a.Text)
-}
-
-// canaryNews returns a key for the state of canary analysis, or "" if there is nothing to log. The progress log prints
-// a line whenever the key changes: for each member's verdict, for an alarm, and when that alarm pauses the upgrade
-// (Held). In a large cluster, only alarms count.
-func canaryNews(v term.View, s *api.Status) string {
-	a := s.Analysis
-	switch {
-	case a == nil || !situation.Working(s):
-		return ""
-	case a.Alarm != "":
-		return fmt.Sprint("alarm ", situation.Held(s))
-	case v.Brief, a.Evidence.Verdict == tracking.VerdictPending, a.Evidence.Verdict == tracking.VerdictNotJudged:
-		return "" // every trial begins without requests
-	}
-	return a.Evidence.Member + " " + a.Evidence.Verdict
 }

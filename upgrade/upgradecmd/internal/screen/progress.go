@@ -37,6 +37,7 @@ type Reporter interface {
 type Step struct {
 	Word, Text string
 	Fields     map[string]any
+	LogOnly    bool // a terminal has shown the step's progress, and needs no permanent line for it
 }
 
 // routine reports whether event log lines of the type typ describe normal steps that the terminal display already

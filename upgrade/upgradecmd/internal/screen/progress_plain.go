@@ -26,12 +26,11 @@ type plainReporter struct {
 	latest       api.Status
 	ahead        time.Duration
 	last         time.Time // time of the last output
-	quarter      int64     // the quarter that the upload has reached, counted from 1; 0 before the upload
-	beat         time.Time // time of the last line about the upload
+	beat         time.Time // time of the upload's start, or of the last line about it
 	waiting      *tracking.Waiting
 	skewReported bool
-	started      bool   // this command has already reported the start of the run
-	canary       string // the last canaryNews
+	started      bool // this command has already reported the start of the run
+	held         bool // canary analysis has paused the run, and the output says so
 
 	view     func(server time.Duration) term.View
 	silence  time.Time // start of the outage for which the put-back command was shown
@@ -153,41 +152,30 @@ func (r *plainReporter) Done(s Step) {
 	r.say(s.Word + gap + s.Text)
 }
 
-// Sending prints the progress of an upload: at its start, after each quarter, and periodically if it is slow. to names
+// Sending prints the progress of an upload periodically, so that a quick one gets no line besides its result. to names
 // the receiving server.
 func (r *plainReporter) Sending(sent, total int64, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
 
-	firstCall := r.quarter == 0
-	if firstCall {
-		r.quarter = 1
+	if r.beat.IsZero() {
 		r.beat = now
 		r.what = "uploading"
-		r.say("upload " + term.SizeText(total) + " to " + to)
-	}
-	if total <= 0 { // without a size, there is no percentage to report
-		return
 	}
 
-	reached := sent*4/total + 1 // the quarter in progress, counted from 1; 5 once everything is sent
 	switch {
-	case reached > r.quarter: // the upload has completed a quarter since the last call
-		r.quarter = reached
+	case total <= 0: // without a size, there is no percentage to report
+	case sent == total:
+		r.what = "staging"
+	case now.Sub(r.beat) >= uploadBeat:
 		r.beat = now
-		r.say(fmt.Sprintf("upload %d%%", (reached-1)*25))
-		if sent == total {
-			r.what = "staging"
-		}
-	case now.Sub(r.beat) >= uploadBeat && sent < total: // a slow upload has had no line for a while
-		r.beat = now
-		r.say(fmt.Sprintf("upload %d%%", sent*100/total))
+		r.say(fmt.Sprintf("upload %d%% of %s to %s", sent*100/total, term.SizeText(total), to))
 	}
 }
 
 // Status logs what is new in s, which arrived at the local time heard: clock skew, the start or end of a wait, and
-// results of canary analysis.
+// a pause by canary analysis.
 func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -203,23 +191,16 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	v := r.view(r.ahead)
 	r.reportWait(v, s.Waiting)
 
-	r.reportCanaryNews(v, &s)
-
-	if situation.Held(&s) {
+	// Any other verdict is printed with the result.
+	held := situation.Held(&s)
+	if held && !r.held {
+		r.say(canaryPlain(v, *s.Analysis))
+		r.print(stepsPlain(v, &s, situation.Of(&s, v.Now).Next)...)
+	}
+	r.held = held
+	if held {
 		r.what = "paused by canary analysis" // for the heartbeat line
 	}
-}
-
-// reportCanaryNews prints the result of canary analysis in s, if it differs from the last one. The caller holds r.mu.
-func (r *plainReporter) reportCanaryNews(v term.View, s *api.Status) {
-	news := canaryNews(v, s)
-	if news != "" && news != r.canary {
-		r.say(canaryPlain(v, *s.Analysis))
-		if situation.Held(s) { // the analysis has paused the upgrade, so list the operator's options
-			r.print(stepsPlain(v, s, situation.Of(s, v.Now).Next)...)
-		}
-	}
-	r.canary = news
 }
 
 // reportWait records what the run is waiting for, and logs if a wait has begun or ended.
@@ -233,7 +214,7 @@ func (r *plainReporter) reportWait(v term.View, current *tracking.Waiting) {
 	switch {
 	case current != nil && !sameWait(previous, current):
 		r.say("waiting " + waitingPlain(v, current))
-	case current == nil && previous != nil:
+	case current == nil && previous != nil && !isRoutine(previous): // the next event shows the end of a routine wait
 		r.say("waited " + term.PlainSpan(time.Now().Add(r.ahead).Sub(previous.Since)))
 	}
 }

@@ -155,6 +155,11 @@ func (r *ttyReporter) Done(s Step) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.live = nil
+	if s.LogOnly {
+		r.redraw()
+		return
+	}
+
 	v := r.outv(r.ahead)
 	r.printAbove(term.Wrap(v.Step(s.Word, ""), "            ", s.Text, v.Width)...)
 }
@@ -364,10 +369,6 @@ func (r *ttyReporter) Lost(o Outage) {
 	if !o.Planned {
 		r.show(func(v term.View) []string { return outageLines(v, o) })
 		return
-	}
-
-	if o.Single && o.Tries == 0 { // the first call for a standalone server's restart
-		r.printAbove(note(v, "watching", o.Product+" is restarting; waiting for it")...)
 	}
 
 	// Keep showing the last status, with the notice above its last line.

@@ -5,19 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
-
-// EndingText returns the final output of a watch: the run's result, any problems, and the next steps.
-func EndingText(v term.View, s *api.Status) []string {
-	sit := situation.Of(s, s.ObservedAt)
-	return slices.Concat(resultLines(v, s, sit), FindingLines(v, sit), canaryLines(v, s), dataLines(v, s),
-		warningLines(v, s), StepLines(v, s, sit.Next))
-}
 
 // warningLines repeats the warnings that members have written to the transcript, each text once.
 func warningLines(v term.View, s *api.Status) (lines []string) {
@@ -50,14 +44,24 @@ func resultLines(v term.View, s *api.Status, sit situation.Situation) []string {
 		sit.Severity = situation.Warning
 	}
 	switch {
-	case !situation.Ended(s), situation.Result(s) == situation.StateCancelled:
+	case endedInFailure(s):
+		return slices.Concat(causeLines(v, s), stateLines(v, s))
+	case wasCancelled(s):
 		return withSeveritySign(v, sit.Severity, "cancelled. "+RunningText(s)+".")
 	case deref(s.Phase) == "untouched":
 		return withSeveritySign(v, sit.Severity, "cancelled before anything was upgraded. "+RunningText(s)+".")
-	case situation.Finished(s):
-		return withSeveritySign(v, sit.Severity, finishedText(v, s))
 	}
-	return failedLines(v, s)
+	return withSeveritySign(v, sit.Severity, finishedText(v, s))
+}
+
+// wasCancelled reports whether the watched run was cancelled, after which s may have no run at all.
+func wasCancelled(s *api.Status) bool {
+	return !situation.Ended(s) || situation.Result(s) == situation.StateCancelled
+}
+
+// endedInFailure reports whether the run has neither finished nor been cancelled.
+func endedInFailure(s *api.Status) bool {
+	return !wasCancelled(s) && deref(s.Phase) != "untouched" && !situation.Finished(s)
 }
 
 // finishedText summarizes a finished run: its version, members and duration, and whether it is committed.
@@ -97,9 +101,25 @@ func reachedVersionText(s *api.Status, run *api.StatusRun, done []string) string
 	case replacedNothing(s):
 		return version + " was already running" + where + "; nothing was replaced"
 	case run.StartedAt != nil && run.FinishedAt != nil:
-		return version + where + " in " + term.TookText(run.FinishedAt.Sub(*run.StartedAt))
+		return version + where + " in " + term.TookText(run.FinishedAt.Sub(*run.StartedAt)) + outageSuffix(s)
 	}
 	return version + where
+}
+
+// outageSuffix says for how long the restart has made a standalone server unreachable, or returns "".
+func outageSuffix(s *api.Status) string {
+	if !situation.Single(s) || len(s.Members) != 1 {
+		return ""
+	}
+
+	away := time.Duration(s.Members[0].Away * float64(time.Second))
+	switch {
+	case away < time.Millisecond:
+		return ""
+	case away < time.Second:
+		return " (" + away.Round(time.Millisecond).String() + " unreachable)"
+	}
+	return " (" + away.Round(100*time.Millisecond).String() + " unreachable)"
 }
 
 // exceptionsText continues the summary of a finished run with the members that it has left out, or returns "".
@@ -176,8 +196,8 @@ func MemberIDs(s *api.Status, members []api.StatusMember) string {
 	return CountOf(s, ids)
 }
 
-// failedLines describes a failed run: its cause, the failed binary's output, and the versions that now run.
-func failedLines(v term.View, s *api.Status) []string {
+// causeLines says why a run has failed, and on which members.
+func causeLines(v term.View, s *api.Status) []string {
 	summary := failureSummary(v, s)
 	lines := term.Wrap(v.Sign(false, "failed: "), "  ", summary, v.Width)
 	if !v.Brief {
@@ -186,10 +206,15 @@ func failedLines(v term.View, s *api.Status) []string {
 	if failed := failedIDs(s); len(failed) > 1 {
 		lines = append(lines, Row(v, "failed", NamesOf(s, failed, " "))...)
 	}
-	return slices.Concat(lines, outputLines(*s), Row(v, "now", RunningText(s)))
+	return append(lines, outputLines(*s)...)
 }
 
-// failureSummary states the cause of a failed run, and whether clients are still served.
+// stateLines says which versions run after a failure.
+func stateLines(v term.View, s *api.Status) []string {
+	return Row(v, "now", RunningText(s))
+}
+
+// failureSummary states the cause of a failed run, and how many members of a cluster still serve.
 func failureSummary(v term.View, s *api.Status) string {
 	text := ServerText(v, situation.Failure(s))
 	if s.Run != nil && deref(s.Run.Reason) != "" {
@@ -197,11 +222,8 @@ func failureSummary(v term.View, s *api.Status) string {
 	}
 	text += "."
 
-	serving := situation.CountServing(s)
 	if !situation.Single(s) {
-		text += " " + serving.String() + "."
-	} else if serving.Count == 1 {
-		text += " The server is up."
+		text += " " + situation.CountServing(s).String() + "."
 	}
 	return text
 }
@@ -236,8 +258,16 @@ func outputLines(s api.Status) (lines []string) {
 	if shown == nil {
 		return nil
 	}
+
+	output := shown.Output
+	if failedByCanary(&s) {
+		output = applicationOutput(output, s.Analysis.Evidence.Text)
+	}
+	if len(output) == 0 {
+		return nil
+	}
 	lines = []string{"  output of the failed binary on " + term.Clean(shown.ID) + ":"}
-	return append(lines, QuotedOutput(shown.Output)...)
+	return append(lines, QuotedOutput(output)...)
 }
 
 // QuotedOutput formats the output of a binary, to follow a heading.

@@ -77,9 +77,11 @@ func wrapToTwoLines(v term.View, prefix, text string) []string {
 func lineWords(l tracking.Line) (word, text string) {
 	word = l.Type[strings.LastIndexByte(l.Type, '.')+1:]
 	word = term.Clean(strings.ReplaceAll(word, "-", " "))
-	// The member has failed, but the upgrade continues within --max-failures.
-	if l.Type == "member.tolerated" {
+	switch l.Type {
+	case "member.tolerated": // the member has failed, but the upgrade continues within --max-failures
 		word = "failed"
+	case "snapshot.taken":
+		word = "took"
 	}
 
 	// The ID may come before or after the label.
@@ -112,7 +114,7 @@ func linePlain(l tracking.Line) string {
 	}
 	switch {
 	case text == "":
-	case word == "failed": // without a colon, it could read as "failed to ..."
+	case word == "failed", word == "cut": // without a colon, the text would read as the verb's object
 		word += ": " + text
 	default:
 		word += " " + text

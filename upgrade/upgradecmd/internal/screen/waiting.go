@@ -35,6 +35,11 @@ func waitingLines(v term.View, s api.Status) []string {
 	return append([]string{""}, term.Wrap(v.Yellow("Waiting")+": ", "  ", text+".", v.Width)...)
 }
 
+// isRoutine reports whether w is part of every run, and needs nothing from the operator.
+func isRoutine(w *tracking.Waiting) bool {
+	return situation.ReasonOf(w.Reason).Wait == situation.Routine
+}
+
 // waitActionSuffix returns a sentence to append, which says whether the operator has to act on s.Waiting, or "".
 func waitActionSuffix(v term.View, s api.Status) string {
 	switch situation.ReasonOf(s.Waiting.Reason).Wait {
@@ -89,7 +94,6 @@ func waitingPlain(v term.View, w *tracking.Waiting) string {
 		}
 	}
 
-	add("gate", w.Gate)
 	add("reason", w.Reason)
 	if v.Brief && len(w.Because) > maxParts {
 		add("because", strings.Join(w.Because[:maxParts], ","))
@@ -103,7 +107,7 @@ func waitingPlain(v term.View, w *tracking.Waiting) string {
 	}
 
 	parts = append(parts, "message="+term.Quote(ServerText(v, w.Message)))
-	if w.Do != "" {
+	if w.Do != "" && !isRoutine(w) {
 		parts = append(parts, "do="+term.Quote(ServerText(v, w.Do)))
 	}
 	return strings.Join(parts, " ")
