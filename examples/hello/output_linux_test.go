@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/termtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -13,6 +14,7 @@ import (
 func TestGoodDeployIsBrief(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const maxLines = 10
+	const baselineLength = 12 * time.Second
 
 	server := installWithHandlers(t)
 	server.Start(server.Command("./hello"))
@@ -23,10 +25,12 @@ func TestGoodDeployIsBrief(t *testing.T) {
 	server.Await("the server answers", func() bool { return request() == nil })
 	stopTraffic := server.StartTraffic(request)
 	defer stopTraffic()
+	began := time.Now()
+	server.Await("canary analysis has a baseline", func() bool { return time.Since(began) > baselineLength })
 
 	screen, code := termtest.Run(t, server.Command("sh", "-c", "stty cols 80 && exec ./hello upgrade 1.1.0.zip"))
 
-	if code != 0 || !strings.Contains(screen, "finished: hello 1.1.0") {
+	if code != 0 || !strings.Contains(screen, "Canary   passed") {
 		t.Fatalf("exit code %d:\n%s", code, screen)
 	}
 	if lines := len(strings.Split(strings.TrimSpace(screen), "\n")); lines > maxLines {

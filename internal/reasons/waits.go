@@ -2,8 +2,7 @@ package reasons
 
 // Why a run or a member waits. [wait]
 const (
-	// The new binary passes its health checks, and is accepted after `MinHealthy`, or when canary analysis has enough
-	// evidence.
+	// The new binary is on trial, and is accepted after `MinHealthy`, or when canary analysis has enough evidence.
 	Soaking = "Soaking"
 	// The last voter keeps its binary during the [trial of the new leader](cluster-trials.md#the-leaders-trial).
 	LeaderOnTrial = "LeaderOnTrial"

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -79,7 +78,7 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tr
 			Gate:    GateHealth,
 			Reason:  reasons.Soaking,
 			Member:  id,
-			Message: fmt.Sprintf("%s is on trial; it must pass its health checks for %s", id, formatDuration(minHealthy)),
+			Message: id + " is on trial; it must pass its health checks for " + formatDuration(minHealthy),
 			Until:   v.Now.Add(minHealthy - healthyFor),
 			Owner:   "when it is accepted, unless it fails",
 			Do:      "nothing",

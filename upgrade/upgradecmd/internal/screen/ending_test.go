@@ -53,8 +53,9 @@ func TestFailureGivesCauseStateAndNextStepOnce(t *testing.T) {
 	s := rolledBackAfterHang()
 	text := wideEnding(&s)
 
+	inOrder := []string{hangVerdict, "the pool is exhausted", "0% -> 100%", "1.0.0 is running", "341", "Next:"}
 	previous := -1
-	for _, part := range []string{hangVerdict, "the pool is exhausted", "0% -> 100%", "1.0.0 is running", "341", "Next:"} {
+	for _, part := range inOrder {
 		position := strings.Index(text, part)
 		if strings.Count(text, part) != 1 || position < previous {
 			t.Errorf("%q is missing, repeated or out of order:\n%s", part, text)
