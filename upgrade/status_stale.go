@@ -157,6 +157,7 @@ func (o *Orchestrator) staleView(found *outage) decide.View {
 	for id, r := range found.roll.reports {
 		v.Reports[string(id)] = tracking.Report{
 			Boot: r.Boot, Version: r.Version, Program: r.Program, Previous: r.Previous, Zone: r.Zone,
+			Features: r.Features, FeaturesOf: r.Boot,
 		}
 	}
 

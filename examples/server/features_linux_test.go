@@ -75,6 +75,9 @@ func TestFeaturesOfReleasedBinaries(t *testing.T) {
 				t.Errorf("%s after a probe: got %v, %v; want %v", feature, got, err, want)
 			}
 		}
+
+		wantLibrary(t, searched, committest.Number(commit))
+		wantLibrary(t, probed, committest.Number(commit))
 	})
 }
 
@@ -101,5 +104,23 @@ func TestCurrentBinaryListsAllFeatures(t *testing.T) {
 		if !slices.Contains(listed, feature) {
 			t.Errorf("the probe lists %q, without %s", listed, feature)
 		}
+	}
+}
+
+func TestCurrentBinaryShowsItsLibraryVersion(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	path := filepath.Join(built(t, "1.1.0"), "kvd")
+
+	wantLibrary(t, features.Binary{Path: path}, features.LibraryVersion)
+	if got := features.LibraryOf(strings.Fields(probeFeatures(t, path))); got != features.LibraryVersion {
+		t.Errorf("the probe reports the library version %q, want %q", got, features.LibraryVersion)
+	}
+}
+
+func wantLibrary(t *testing.T, binary features.Binary, want string) {
+	t.Helper()
+	if got, err := binary.Library(); got != want || err != nil {
+		t.Errorf("the library version is %q, %v; want %q", got, err, want)
 	}
 }

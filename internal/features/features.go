@@ -1,8 +1,10 @@
 // Package features names the optional features of the library, and says which of them a binary has.
 //
-//	features.go  the names
-//	binary.go    Binary.Supports, which prefers the answer of a probe
-//	markers.go   the frozen table of strings that identify the features of a binary without such an answer
+//	features.go         the names
+//	binary.go           Binary.Supports, which prefers the answer of a probe
+//	markers.go          the frozen table of strings that identify the features of a binary without such an answer
+//	library_version.go  the library's version number, and how that of a member or a file is found
+//	older_libraries.go  what older versions lack, in words for operators
 //
 // To add a feature, declare its name and add it to [OfMembers] or [OfBinaries]. It needs no marker. Before relying on
 // it, ask decide.View.Supports about a running member, and [Binary.Supports] about a file.
@@ -43,11 +45,12 @@ const (
 	BuildSettings = "build-settings" // it is a Go binary that is neither compressed nor obfuscated
 )
 
-// OfMembers returns the features that a member with this library version reports to the others.
+// OfMembers returns the features that a member with this library version reports to the others. The last name
+// holds the version number: see [LibraryOf].
 func OfMembers() []string {
 	return []string{
 		PauseAfter, RollbackCheck, Feed, Bake, Waves, FleetRollback, Retry, FetchByWave, Watch, Restart, Snapshot,
-		Installed, Drain,
+		Installed, Drain, ownNumber,
 	}
 }
 

@@ -51,6 +51,12 @@ func (b Binary) BuiltFor(goos string) (bool, error) {
 
 // contains reports whether the file of b contains text.
 func (b Binary) contains(text string) (bool, error) {
+	return b.scan(len(text), func(window []byte) bool { return bytes.Contains(window, []byte(text)) })
+}
+
+// scan passes the file of b to match in pieces, and reports whether match has accepted one. The pieces overlap, so that
+// every string of up to longest bytes is whole in one of them.
+func (b Binary) scan(longest int, match func(window []byte) bool) (bool, error) {
 	r, err := b.open()
 	if err != nil {
 		return false, err
@@ -58,11 +64,11 @@ func (b Binary) contains(text string) (bool, error) {
 	defer r.Close()
 
 	buf := make([]byte, 256<<10)
-	kept := 0 // bytes carried over from the previous read, which may end in the middle of text
+	kept := 0 // bytes carried over from the previous read, which may end in the middle of a string
 	for {
 		n, err := r.Read(buf[kept:])
 		window := buf[:kept+n]
-		if bytes.Contains(window, []byte(text)) {
+		if match(window) {
 			return true, nil
 		}
 		if err == io.EOF {
@@ -72,7 +78,7 @@ func (b Binary) contains(text string) (bool, error) {
 			return false, err
 		}
 
-		tail := window[max(0, len(window)-len(text)+1):]
+		tail := window[max(0, len(window)-longest+1):]
 		kept = copy(buf, tail)
 	}
 }

@@ -1085,6 +1085,18 @@ components:
             min_healthy_ns: { type: integer }
         cost: { $ref: "#/components/schemas/TextsOrNull" }
         way_back: { type: string }
+        older_libraries:
+          type: [array, "null"]
+          description: What binaries with an older library version lack, grouped by the binaries that it affects
+          items:
+            type: object
+            required: [library_versions, lacks]
+            properties:
+              library_versions: { $ref: "#/components/schemas/Texts" }
+              members: { $ref: "#/components/schemas/Texts" }
+              release: { type: string, description: "The version of the new binary, if it is staged and affected" }
+              rollback_target: { type: string, description: "The version of the previous binary, if it is affected" }
+              lacks: { $ref: "#/components/schemas/Texts" }
         data: { $ref: "#/components/schemas/TextsOrNull" }
         ready: { type: boolean }
         archive: { $ref: "#/components/schemas/Release" }
@@ -1531,6 +1543,9 @@ components:
         healthy: { type: boolean }
         unhealthy_since: { $ref: "#/components/schemas/TimeOrNull" }
         version: { type: string }
+        library_version:
+          type: string
+          description: Of leaderlast in that binary, such as "0.7.0", or "0.1.0 or 0.2.0"; absent if it is unknown
         holds: { type: boolean, description: "What is staged, and has verified it by itself" }
         digest: { type: string, description: Of the program that runs }
         state:

@@ -20,6 +20,13 @@ const (
 
 func released() []string { return []string{First, Second, Third, Fourth, Fifth, Sixth} }
 
+// Number returns the library version of a released commit.
+func Number(commit string) string {
+	return map[string]string{
+		First: "0.1.0", Second: "0.2.0", Third: "0.3.0", Fourth: "0.4.0", Fifth: "0.5.0", Sixth: "0.6.0",
+	}[commit]
+}
+
 // Before reports whether commit was released before other.
 func Before(commit, other string) bool {
 	return slices.Index(released(), commit) < slices.Index(released(), other)

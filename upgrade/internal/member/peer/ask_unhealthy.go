@@ -33,6 +33,7 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View,
 	// Copy the members and reports before changing them, because other views may share them.
 	v.Members = slices.Clone(v.Members)
 	v.Reports = maps.Clone(v.Reports)
+	noteLibraries(v, answers)
 
 	for i, answer := range answers {
 		if answer.Member == "" || answer.Stopping { // there is no answer, or the member is about to go down

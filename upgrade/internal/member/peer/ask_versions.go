@@ -42,7 +42,22 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 		v.Reports[id] = updatedReport(v.Reports[id], &got.report)
 		answers[id] = got.report
 	}
+
+	noteLibraries(v, slices.Collect(maps.Values(answers)))
 	return answers
+}
+
+// noteLibraries stores in v the library versions of the members that have given answers. It replaces the map, which
+// other views may share.
+func noteLibraries(v *decide.View, answers []api.PeerReport) {
+	libraries := map[string]string{}
+	maps.Copy(libraries, v.Libraries)
+	for i := range answers {
+		if answer := &answers[i]; answer.Member != "" {
+			libraries[answer.Member] = libraryOf(answer)
+		}
+	}
+	v.Libraries = libraries
 }
 
 // membersWithUnknownVersion returns the healthy members of v whose version the record does not show reliably. Reports

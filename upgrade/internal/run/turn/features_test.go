@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -13,7 +14,7 @@ import (
 func TestReportsNameFeatures(t *testing.T) {
 	want := []string{
 		"pause-after", "rollback-check", "feed", "bake", "waves", "fleet-rollback", "retry", "fetch-by-wave", "watch",
-		"restart", "snapshot", "installed", "drain",
+		"restart", "snapshot", "installed", "drain", "leaderlast(" + features.LibraryVersion + ")",
 	}
 	synctest.Test(t, func(t *testing.T) {
 		cluster := Upgraded(t, "m1", "m2", "m3")

@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -16,4 +17,24 @@ func (v *View) Supports(member, feature string) bool { return supports(v.Reports
 // supports reports whether the process that wrote r has the feature.
 func supports(r tracking.Report, feature string) bool {
 	return r.FeaturesOf != "" && r.FeaturesOf == r.Boot && slices.Contains(r.Features, feature)
+}
+
+// Library returns the library version of member, or "" if it is unknown. Unless the member has just been asked, it is
+// that of the process that wrote its last report.
+func (v *View) Library(member string) string {
+	if member == v.Self {
+		return features.LibraryVersion
+	}
+	if library, answered := v.Libraries[member]; answered {
+		return library
+	}
+
+	report := v.Reports[member]
+	switch {
+	case report.Boot == "":
+		return ""
+	case report.FeaturesOf != report.Boot: // the process has listed no features, and any list is that of another
+		return features.BeforeFeatures
+	}
+	return features.LibraryOf(report.Features)
 }

@@ -176,6 +176,8 @@ func (v *View) memberCondition(m cluster.Member) api.StatusMember {
 		Behind:      report.Presence.Behind,
 		OnTrial:     v.OnTrial(id) && v.Run.Turn(id) == nil,
 		NoWayBack:   v.irreversible(id),
+
+		LibraryVersion: v.Library(id),
 	}
 
 	// The local member's own knowledge is newer than its report.

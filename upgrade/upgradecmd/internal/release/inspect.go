@@ -26,7 +26,10 @@ func (t Config) inspect() *cobra.Command {
 	cmd := cli.Leaf("inspect ARCHIVE", "List and verify the contents of an archive",
 		`Verify the digests, layout, manifest and signature as a server does. Without
 --pub, signatures are listed but not verified. Exits 0 if a server with these
-keys would accept the archive, 3 if it is invalid, and 6 if it is not trusted.`)
+keys would accept the archive, 3 if it is invalid, and 6 if it is not trusted.
+With --binary, the argument is a binary, which is not started: show the version
+of the upgrade library in it, and what that version lacks.`)
+	cmd.Flags().Bool("binary", false, "show the library version of a binary instead")
 	cmd.Flags().StringArray("pub", nil, "trusted public key or key file (repeatable)")
 	cmd.Flags().String("program", "", "name of the server binary in the archive (default: detected)")
 	cmd.ValidArgsFunction = cli.CompleteArchive
@@ -42,11 +45,16 @@ type inspectResult struct {
 	Signatures []string        `json:"signatures"` // key IDs
 	Release    archive.Release `json:"release"`
 	Unused     []string        `json:"not_installed,omitempty"`
+
+	Libraries map[string]string `json:"library_versions,omitempty"` // of the server binaries, by path
 }
 
 // runInspect implements the inspect command, which verifies a release archive as a server would and lists its contents.
 // Signatures are verified only with --pub.
 func runInspect(ctx context.Context, s *Session, args []string) error {
+	if isBinary, _ := s.Cmd.Flags().GetBool("binary"); isBinary {
+		return inspectBinary(s, args)
+	}
 	if len(args) != 1 {
 		return cli.Usagef("specify one archive to inspect")
 	}
@@ -79,9 +87,10 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 		Checked:    checkSignatures,
 		Signatures: file.Head.Signers(),
 	}
-	err = file.check(ctx, policy, func(verified archive.Verified) error {
+	err = file.check(ctx, policy, func(verified archive.Verified) (err error) {
 		result.Release = verified.Release()
-		return nil
+		result.Libraries, err = serverLibraries(ctx, verified, policy.Program)
+		return err
 	})
 	if err != nil {
 		return err
@@ -126,7 +135,7 @@ func inspectText(s *Session, r inspectResult) []string {
 		table.Add("  "+term.Clean(f.Name), term.SizeText(f.Size), term.ShortDigest(string(f.Digest), 6, 4), role)
 	}
 
-	return slices.Concat(head, table.Lines(), footer)
+	return slices.Concat(head, table.Lines(), libraryLines(r.Libraries), footer)
 }
 
 // inspectSummary describes an archive on one line: its release, counter, signers and expiry.

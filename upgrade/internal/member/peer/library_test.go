@@ -1,0 +1,72 @@
+package peer_test
+
+import (
+	"io"
+	"net/http"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+)
+
+// The record has the report of a current process, but the member has been rolled back since.
+func TestAnswerReplacesTheLibraryVersion(t *testing.T) {
+	const third = `"features":["pause-after","rollback-check","feed","bake","waves"]`
+	tests := []struct {
+		name    string
+		healthy bool
+		fields  string
+		want    string
+	}{
+		{name: "it lists features", healthy: true, fields: third, want: "0.3.0"},
+		{name: "it lists none", healthy: true, fields: `"ready":true`, want: features.BeforeFeatures},
+		{name: "it reports only its free space", healthy: true, fields: `"room":{"free":1}`, want: "0.2.0"},
+		{name: "it has just come back", healthy: false, fields: third + `,"ready":true`, want: "0.3.0"},
+		{name: "it is cut off in its trial", healthy: false, fields: third + `,"on_trial":true`, want: "0.3.0"},
+	}
+	for _, test := range tests {
+		v := pair(tracking.Report{Boot: "b", Features: features.OfMembers(), FeaturesOf: "b"})
+		v.Members[1].Healthy = test.healthy
+		others := askingM2(func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `{"member":"m2","boot":"c",`+test.fields+`}`)
+		})
+
+		if test.healthy {
+			others.Versions(t.Context(), &v)
+		} else {
+			others.ProbeUnhealthy(t.Context(), &v, nil, peer.IsReady)
+		}
+
+		if got := v.StatusMember(v.Members[1]).LibraryVersion; got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
+func TestLibraryVersionOfAMemberThatWasNotAsked(t *testing.T) {
+	current := features.OfMembers()
+	tests := []struct {
+		name   string
+		report tracking.Report
+		want   string
+	}{
+		{name: "no report", want: ""},
+		{
+			name:   "its own list",
+			report: tracking.Report{Boot: "b", Features: current, FeaturesOf: "b"},
+			want:   features.LibraryVersion,
+		},
+		{
+			name:   "a list that an older binary has preserved",
+			report: tracking.Report{Boot: "c", Features: current, FeaturesOf: "b"},
+			want:   features.BeforeFeatures,
+		},
+	}
+	for _, test := range tests {
+		v := pair(test.report)
+		if got := v.StatusMember(v.Members[1]).LibraryVersion; got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		}
+	}
+}
