@@ -47,7 +47,7 @@ func inspectBinary(s *Session, args []string) error {
 	}
 	if library == "" {
 		return fmt.Errorf("%s shows no library version: it lacks this library, has an unreleased version of it, or is "+
-			"compressed\nUnpack it first, or omit --binary for a release archive.", term.Clean(file))
+			"compressed; unpack it first, or omit --binary for a release archive", term.Clean(file))
 	}
 
 	result := binaryResult{
