@@ -56,6 +56,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	p.describeRestarts(ctx)
 	p.report.Data = o.data.Describe(&p.report, peerReports)
 	p.describeAnalysis(ctx)
+	p.describeOlderLibraries(ctx)
 
 	for _, check := range checked.Checks {
 		if check.Result == Fail {
@@ -188,20 +189,6 @@ func (p *planner) describeRestarts(ctx context.Context) {
 			report.Cost = append(report.Cost, p.describeClusterTrials(ctx)...)
 		}
 	}
-
-	if p.view.Fleet {
-		report.WayBack += p.fleetRollbackWarning(ctx)
-	}
-}
-
-// fleetRollbackWarning returns a warning about the binaries whose older library version limits a rollback in a fleet.
-// The new release may be one of them.
-func (p *planner) fleetRollbackWarning(ctx context.Context) string {
-	limitedRelease := ""
-	if p.releaseLacks(ctx, features.FleetRollback) {
-		limitedRelease = p.report.To
-	}
-	return p.view.OlderLibraryWarning(limitedRelease)
 }
 
 // describeClusterTrials returns the sentences about the trials that only a cluster has, such as that of its new leader.

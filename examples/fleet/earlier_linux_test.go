@@ -60,8 +60,10 @@ func TestEarlierLeadsARollback(t *testing.T) {
 		f.settled(v2, late, leader)
 
 		plan := oneLine(late.do("plan", release(nth(3))))
+		wantContains(t, plan, committest.Number(commit)+" in "+leader.ID, "refuses drain")
+		wantContains(t, oneLine(late.do("status", "-o", "json")), `"`+committest.Number(commit)+`"`)
 		if !committest.Before(commit, committest.Fourth) {
-			if strings.Contains(plan, "earlier version of the library") {
+			if strings.Contains(plan, "only to a binary that it keeps") {
 				t.Errorf("plan warns of a member that can install the archive: %s", plan)
 			}
 			late.do("rollback", "--watch")
@@ -73,7 +75,7 @@ func TestEarlierLeadsARollback(t *testing.T) {
 			f.settled(v1, f.machine(v2).boot())
 			return
 		}
-		wantContains(t, plan, "earlier version of the library: "+leader.ID, "only to a binary that it keeps")
+		wantContains(t, plan, "only to a binary that it keeps")
 		late.do("rollback")
 		s := leader.ends("finished")
 		f.settled(v1, late)

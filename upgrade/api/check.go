@@ -241,6 +241,10 @@ type PlanReport struct {
 
 	// Waves describes the batches in which the members would upgrade. It is nil without a [tracking.Rollout].
 	Waves *Waves `json:"waves,omitempty"`
+
+	// OlderLibraries lists what binaries with an older library version lack. It is empty if none is known to lack
+	// anything, and nil from a server with library version 0.6.0 or older.
+	OlderLibraries []OlderLibrary `json:"older_libraries"`
 }
 
 // A PlanStep describes the upgrade of one member in a [PlanReport].

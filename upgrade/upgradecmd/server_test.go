@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -44,7 +45,7 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	case "check":
 		return f.report(f.script.Check), nil
 	case "plan":
-		return f.report(f.script.Plan), nil
+		return f.report(withCurrentLibrary(f.script.Plan)), nil
 	case "history":
 		return reply(http.StatusOK, append([]tracking.Ending{}, f.script.Past...), ""), nil
 	case "status":
@@ -185,4 +186,14 @@ func reply(code int, body any, tag string) *http.Response {
 	}
 	return &http.Response{StatusCode: code, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: h,
 		Body: io.NopCloser(bytes.NewReader(data)), ContentLength: int64(len(data))}
+}
+
+// withCurrentLibrary returns a scripted plan as a server sends it whose members all have this library version.
+func withCurrentLibrary(scripted *upgrade.PlanReport) *upgrade.PlanReport {
+	if scripted == nil || scripted.OlderLibraries != nil {
+		return scripted
+	}
+	plan := *scripted
+	plan.OlderLibraries = []api.OlderLibrary{}
+	return &plan
 }

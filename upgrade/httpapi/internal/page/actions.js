@@ -59,13 +59,22 @@ function start() {
     send: () => post('run', [['plan', plan.id]], { rollout: rollout(), pause_after: +form.elements.hold.checked }) })
 }
 
+// olderLibrary says what a group of binaries with an older library version lacks.
+function olderLibrary(group) {
+  const members = group.members || []
+  const binaries = [members.length > 8 ? members.length + ' members' : members.join(', '),
+    group.release && 'the new binary', group.rollback_target && 'the rollback target'].filter(Boolean)
+  const versions = group.library_versions.join(', ')
+  return 'Library ' + versions + ' in ' + binaries.join(' and ') + ': ' + group.lacks.join('; ')
+}
+
 function planned(plan) {
   const steps = plan.steps || [], w = plan.waves, few = steps.length <= 8
   const order = w?.rollout.waves ? steps.length + ' members, in waves of ' + w.sizes.slice(0, most).join(', ')
       + (w.sizes.length > most ? ' and more.' : '.') + (w.left_ns >= 1e10 ? ' That takes about ' + span(w.left_ns / 1e9) + '.' : '')
     : !few && steps.length + ' members, one at a time, the leader last.'
   const effects = [...plan.cost || [], ...w?.notes || [], plan.way_back && 'For a rollback: ' + plan.way_back, ...plan.data || [],
-    ...plan.bake || []]
+    ...plan.bake || [], ...(plan.older_libraries || []).map(olderLibrary)]
   return [notes(plan.to), text('h3', 'Order'), order && text('p', order),
     few && make('ol', {}, ...steps.map(s =>
       text('li', s.member + ': ' + named(s.from) + ' → ' + named(s.to) + (s.because ? ' (' + s.because + ')' : '')))),

@@ -56,6 +56,18 @@ func (c *Checker) StagedLacks(ctx context.Context, r *tracking.Run, feature stri
 	return c.releaseLacks(ctx, rel, feature)
 }
 
+// StagedLibrary returns the library version of the binary staged for r, or "" if it is unknown. It does not start that
+// binary.
+func (c *Checker) StagedLibrary(ctx context.Context, r *tracking.Run) string {
+	rel, err := c.Staging.Release(ctx, r)
+	if err != nil {
+		return ""
+	}
+
+	library, _ := c.binaryIn(ctx, rel).Library() // a check reports the error
+	return library
+}
+
 // releaseLacks reports whether this machine's binary in rel is known to lack a feature.
 func (c *Checker) releaseLacks(ctx context.Context, rel archive.Verified, feature string) bool {
 	supported, err := c.binaryIn(ctx, rel).Supports(feature)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -246,27 +245,4 @@ func (v *View) exemptFromMaxDown() int {
 		}
 	}
 	return exempt
-}
-
-// OlderLibraryWarning returns sentences that warn of the limitations of binaries without features.FleetRollback, or "" if
-// the fleet has none. staged is the version of the staged binary if it lacks the feature, and otherwise "".
-func (v *View) OlderLibraryWarning(staged string) string {
-	if !v.Fleet {
-		return ""
-	}
-
-	earlier := memberIDsWhere(v.Members, func(id string) bool {
-		hasReported := v.Reports[id].Boot != ""
-		return id != v.Self && hasReported && !v.Supports(id, features.FleetRollback)
-	})
-	if staged != "" {
-		earlier = slices.Insert(earlier, 0, "release "+staged)
-	}
-	if len(earlier) == 0 {
-		return ""
-	}
-
-	return ". Built with an earlier version of the library: " + list(earlier, ", ") + ". " +
-		"Such a binary rolls back only to a binary that it keeps, chooses the rollback target by what members keep, " +
-		"cuts no hanging requests, stays the leader when it hangs, and cannot recover from a failed migration"
 }
