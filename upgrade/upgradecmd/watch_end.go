@@ -23,6 +23,11 @@ func (w *watch) toEnd(ctx context.Context) error {
 		return err
 	}
 
+	if w.convertedToFleet(&status) {
+		w.reportConversion(status)
+		return nil
+	}
+
 	// If the new version has failed as the leader, an automatic rollback follows. Watch that too.
 	if rollback, failure := w.failedLeader(ctx, status); failure != nil {
 		w.failure = failure
