@@ -2,18 +2,13 @@
 // and stores the record (the shared upgrade state) in the raft log. Servers without raft can use package raftnode
 // instead.
 //
-// [Wrap] and [Join] do all the wiring:
+// [NewTransport] and [Transport.NewRaft] do all the wiring for self, an httpserver.Server or a daemon.Server:
 //
-//	toRaft, toMembers, err := raftcluster.ListenTLS(bind, advertise, certs) // was raft.NewTCPTransport
-//	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-//		Stream: toRaft, MaxPool: 3, Timeout: timeout,
-//		MaxRPCsInFlight: 1, // raft's pipeline can deadlock when the leader changes
-//	})
-//	fsm := raftcluster.Wrap(yours)
-//	r, err := raft.NewRaft(config, fsm, logs, stable, snapshots, transport)
-//	node, err := raftcluster.Join(raftcluster.JoinConfig{Raft: r, FSM: fsm, Logs: logs, Members: toMembers, ...})
+//	peers := raftcluster.TransportConfig{Server: self, CAFile: "ca.pem", CertFile: "cert.pem", KeyFile: "key.pem"}
+//	transport, err := raftcluster.NewTransport(bind, advertise, peers) // was raft.NewTCPTransport
+//	r, err := transport.NewRaft(config, fsm, logs, stable, snapshots)  // was raft.NewRaft
 //
-// Assign the Cluster, Tracking and PeerClient of the [Node] to the fields of upgrade.Config with the same names.
+// With your own stream layer, or without those servers, use their parts: [Share], [Wrap] and [Join].
 // examples/raftkv is a complete server, and docs/guides/cluster.md explains it.
 //
 // # Common questions
@@ -22,7 +17,7 @@
 //     without this package can still read them. Once a release is staged, all members need this package.
 //   - What if my snapshots are files, or not written as a stream? Use [WrapEntries] instead of Wrap, and store the
 //     result of [Machine.Snapshot] in your snapshot, for example in a table.
-//   - What if my members use plain TCP? Use [ListenTCP], and let only members reach its port. Anyone who can connect
+//   - What if my members use plain TCP? Name no TLS files, and let only members reach the port. Anyone who can connect
 //     can write the record and download the staged archive, as well as write the raft log.
 //   - Can requests between members use a separate port, or my own stream layer? Yes. [Share] splits any
 //     raft.StreamLayer, and [JoinConfig.Members] accepts any, even on another port.
@@ -63,8 +58,6 @@
 //     3 changes the IDs of servers.
 //   - Keep the log, the stable store and snapshots on disk. Each upgrade restarts every member, so an InmemStore or a
 //     DiscardSnapshotStore would lose the record. For NoSnapshotRestoreOnStart, see [Machine].
-//   - If a release moves from raft 1.6 or older to 1.7 or later, set PreVoteDisabled in it, and remove that in the next
-//     release. Old members appear to reject pre-votes, so with one member down no leader would be elected.
 //   - Add support for reading a new format one release before you write it. While two releases run side by side, each
 //     may receive the other's snapshots and entries. This applies to snapshot formats, kinds of entries,
 //     MsgpackUseNewTimeFormat and the kind of log store. If your Apply meets an unknown entry, it must neither panic
@@ -76,8 +69,6 @@
 //     predecessor is still running.
 //   - Do not remove dead servers automatically (as autopilot does) sooner than upgrade.Config.MemberTimeout. If a
 //     member is removed during its turn, the run fails.
-//   - Give raft's transport a timeout of two to three seconds instead of the usual ten. If the target of a leadership
-//     transfer freezes, raft accepts no entries for that long.
 //
 // # Implementation
 //

@@ -85,8 +85,8 @@ type Member struct {
 	store      atomic.Pointer[Store]
 }
 
-// New returns the [cluster.Membership] of the raft server that c describes. Most applications use [Join] instead. The
-// error wraps [fs.ErrInvalid] if a required field is missing.
+// New returns the [cluster.Membership] of the raft server that c describes. Most applications use [NewTransport]
+// instead. The error wraps [fs.ErrInvalid] if a required field is missing.
 func New(c Config) (*Member, error) {
 	switch {
 	case c.Raft == nil:

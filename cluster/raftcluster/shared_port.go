@@ -19,6 +19,17 @@ const greeting = "LLp\x01"
 // Share multiplexes l into two layers: toRaft for raft.NewNetworkTransport, and toMembers for [JoinConfig.Members].
 // Requests between members then use raft's existing port and addresses, and l, which may use TLS, controls who can
 // connect. Closing toRaft, as raft does at shutdown, closes both.
+//
+// A transport that you build yourself, also on [ListenTCP] or [ListenTLS], needs what [NewTransport] provides:
+//
+//   - Set MaxRPCsInFlight to 1. A leader that steps down, as one does in every upgrade, can block on raft's pipeline,
+//     and its Shutdown then never returns.
+//   - Set a timeout of two to three seconds instead of the usual ten. If the target of a leadership transfer freezes,
+//     raft accepts no entries for that long.
+//   - Set raft.Config.PreVoteDisabled while any member runs raft 1.6 or older, or can roll back to it. Such members
+//     appear to reject pre-votes, so with one member down no leader would be elected.
+//   - With TLS, Dial must return a *tls.Conn, or a connection with the same ConnectionState method, and should not
+//     resume sessions. The check of expiring certificates reads them from new connections.
 func Share(l raft.StreamLayer) (toRaft, toMembers raft.StreamLayer) {
 	s := &shared{StreamLayer: l, calls: make(chan net.Conn), closed: make(chan struct{})}
 	if t, plain := l.(tcp); plain {

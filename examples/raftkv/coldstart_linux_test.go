@@ -7,11 +7,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
@@ -32,11 +34,16 @@ func startMember(t *testing.T, id, dir, addr, members, join string) (*runningMem
 	self := &httpserver.Server{Config: httpserver.Config{Product: "raftkv", Version: "1.0.0", Dir: filepath.Join(dir, "upgrades")}}
 	self.SyncTimeout = time.Hour // never serve stale data, however slow the machine is
 	self.Upgrade.AllowUnsigned = true
-	if err := self.Boot(); err != nil {
-		return nil, err
+	peers := raftcluster.TransportConfig{
+		Server:   self,
+		CAFile:   filepath.Join(dir, democerts.CAFile),
+		CertFile: filepath.Join(dir, democerts.CertFile),
+		KeyFile:  filepath.Join(dir, democerts.KeyFile),
 	}
+
+	// The store's file stays locked until a process ends, so each start of this member works on a copy of its data.
 	s := &store{values: map[string]string{}}
-	if err := s.open(self, id, dir, members, dir); err != nil {
+	if err := s.open(id, dataOfNextStart(t, dir), members, peers); err != nil {
 		return nil, err
 	}
 	if join != "" {
@@ -55,8 +62,20 @@ func startMember(t *testing.T, id, dir, addr, members, join string) (*runningMem
 	go func() { ended <- self.Serve(ctx, &http.Server{Handler: s}, l) }()
 	return &runningMember{addr, func() error {
 		cancel()
-		return errors.Join(<-ended, self.Upgrade.Stop(context.Background()))
+		return errors.Join(<-ended, s.raft.Shutdown().Error())
 	}}, nil
+}
+
+// dataOfNextStart replaces the data directory in dir with a copy of itself, and returns its path.
+func dataOfNextStart(t *testing.T, dir string) string {
+	t.Helper()
+	data := filepath.Join(dir, "data")
+	old := filepath.Join(t.TempDir(), "data")
+	err := errors.Join(os.MkdirAll(data, 0o700), os.Rename(data, old), os.CopyFS(data, os.DirFS(old)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
 }
 
 // All members were stopped, and start one after another. Members that join through the first find its port open,

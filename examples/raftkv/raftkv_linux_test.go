@@ -50,7 +50,7 @@ type member struct {
 func (m *member) run(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("./raftkv", append([]string{"upgrade"}, args...)...)
-	cmd.Dir, cmd.Env = m.dir, append(os.Environ(), "RAFTKV_DIR=data/upgrades")
+	cmd.Dir = m.dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("raftkv upgrade %v: %v\n%s", args, err, out)
@@ -123,7 +123,9 @@ func TestRoll(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(m.dir, "release.pub"), key, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		server := exec.Command("./raftkv", "-id", fmt.Sprint("m", i+1), "-http", m.addr, "-members", strings.Join(all, ","), "-certs", ".")
+		server := exec.Command("./raftkv", "-id", fmt.Sprint("m", i+1), "-http", m.addr,
+			"-members", strings.Join(all, ","),
+			"-tls-ca", democerts.CAFile, "-tls-cert", democerts.CertFile, "-tls-key", democerts.KeyFile)
 		server.Dir, server.Stdout, server.Stderr = m.dir, &m.log, &m.log
 		if err := server.Start(); err != nil {
 			t.Fatal(err)

@@ -25,8 +25,8 @@ func rehearseCluster(t *testing.T) {
 	upgradetest.Rehearse(t, upgradetest.Rehearsal{
 		Revision: "HEAD", Members: 3,
 		Args: []string{"-id={member}", "-http={addr}", "-members={peers:{member}={host}:7000}",
-			"-certs={certs}", "-min-healthy=1s"},
-		Env:     []string{"RAFTKV_DIR=data/upgrades"},
+			"-tls-ca={certs}/ca.pem", "-tls-cert={certs}/member.pem", "-tls-key={certs}/member.key",
+			"-min-healthy=1s"},
 		Files:   map[string]string{"release.pub": "{key}"},
 		Request: func(ctx context.Context, addr string) error { return put(ctx, addr, "load", "x") },
 		Check: func(ctx context.Context, step upgradetest.Step) error {

@@ -61,11 +61,22 @@ func WarnIfUntrusted(c *tls.Config, warn func(msg string, args ...any)) {
 
 // verify checks that the chain of own is valid now, and leads to one of roots.
 func verify(own tls.Certificate, roots *x509.CertPool) error {
+	return verifyFor(own, roots, "", x509.ExtKeyUsageAny)
+}
+
+// verifyFor is like verify, and also checks that own allows usage and names host, unless host is empty.
+func verifyFor(own tls.Certificate, roots *x509.CertPool, host string, usage x509.ExtKeyUsage) error {
 	chain, err := x509.ParseCertificates(slices.Concat(own.Certificate...))
 	if len(chain) == 0 {
 		return err
 	}
-	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+
+	opts := x509.VerifyOptions{
+		Roots:         roots,
+		Intermediates: x509.NewCertPool(),
+		DNSName:       host,
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+	}
 	for _, cert := range chain[1:] {
 		opts.Intermediates.AddCert(cert)
 	}

@@ -168,6 +168,10 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 		return err
 	}
 	config := s.settings()
+	if err := s.cluster.Attach(config, &app); err != nil {
+		return err
+	}
+
 	stopTracking := s.trackShutdown(ctx, &config.Upgrade.Stop)
 	defer stopTracking()
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backend"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -27,6 +28,7 @@ type Server struct {
 	Sockets *restart.Sockets
 
 	service  service.Service
+	cluster  service.ClusterSlot
 	shutdown atomic.Pointer[shutdown] // set by Run
 
 	mu        sync.Mutex                    // guards Boot and the fields below
@@ -159,6 +161,15 @@ func (s *Server) ListenPacket(network, address string) (net.PacketConn, error) {
 // authentication, so serve it on a port that only members can reach. Also set Cluster, Tracking and PeerClient in
 // [Config.Upgrade]. [Server.ServePeers] provides both the port and PeerClient.
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
+
+// ClusterSlot lets raftcluster.NewTransport wire this server into its cluster, and calls [Server.Boot] if necessary.
+// Applications do not call it.
+func (s *Server) ClusterSlot() (*backend.Slot, error) {
+	if err := s.bootImplicitly(); err != nil {
+		return nil, err
+	}
+	return s.cluster.Open(&s.service, s.OnStop)
+}
 
 // ServePeers serves requests from other cluster members on the TCP address addr with mutual TLS, and sets
 // Upgrade.PeerClient. Call it once, before Run or Start. It does not block, and calls [Server.Boot] if necessary. The

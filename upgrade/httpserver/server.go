@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/backend"
 	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
@@ -33,6 +34,7 @@ type Server struct {
 	Sockets *restart.Sockets
 
 	service service.Service
+	cluster service.ClusterSlot
 }
 
 // settings returns a copy of the server's current public fields, for package service.
@@ -65,6 +67,15 @@ func (s *Server) settings() *service.Config {
 // authentication, so serve it on a port that only members can reach. Also set Cluster, Tracking and PeerClient in
 // [Config.Upgrade]. [Server.ServePeers] provides both the port and PeerClient.
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
+
+// ClusterSlot lets raftcluster.NewTransport wire this server into its cluster, and calls [Server.Boot] if necessary.
+// Applications do not call it.
+func (s *Server) ClusterSlot() (*backend.Slot, error) {
+	if err := s.ensureBooted(); err != nil {
+		return nil, err
+	}
+	return s.cluster.Open(&s.service, nil)
+}
 
 // ServePeers serves requests from other cluster members on the TCP address addr with mutual TLS, and sets
 // Upgrade.PeerClient. Call it once, before ListenAndServe. It does not block, and calls [Server.Boot] if necessary. The
@@ -118,8 +129,12 @@ func (s *Server) Command() *cobra.Command { return s.settings().Command() }
 // Started and Sockets. If it rolls back, it does not return.
 //
 // Call it before you open a database or anything else that another version also opens. ListenAndServe and Serve call it
-// if necessary.
+// if necessary. Once it has succeeded, further calls do nothing.
 func (s *Server) Boot() error {
+	if s.Started != nil && s.Sockets != nil {
+		return nil
+	}
+
 	c := s.settings()
 	err := s.service.Boot(c)
 	s.Started = c.Started
@@ -279,11 +294,15 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 		return config.ShutdownHTTP(ctx, srv)
 	}
 
-	return s.service.Run(ctx, config, service.App{
+	app := service.App{
 		URL:      url,
 		Rereads:  rereads,
 		Mount:    addRoutes,
 		Servers:  []func() error{serveClients},
 		Shutdown: shutdown,
-	})
+	}
+	if err := s.cluster.Attach(config, &app); err != nil {
+		return err
+	}
+	return s.service.Run(ctx, config, app)
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leaderlast/leaderlast/internal/certfile"
+	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
 // memberScheme and memberPrefix make the name of a member in its certificate.
@@ -52,15 +52,11 @@ func CertificateID(cert *x509.Certificate) (raft.ServerID, error) {
 // LoadTLS returns a configuration for [Config.TLS] from three PEM or DER files: the certificate of the members' CA,
 // this member's certificate, and its private key.
 func LoadTLS(ca, cert, key string) (*tls.Config, error) {
-	pair, err := certfile.Pair(cert, key)
+	config, err := mtls.Files{CA: ca, Cert: cert, Key: key}.Load()
 	if err != nil {
-		return nil, fmt.Errorf("raftnode: member's certificate: %w", err)
+		return nil, fmt.Errorf("raftnode: %w", err)
 	}
-	pool, err := certfile.Pool(ca)
-	if err != nil {
-		return nil, fmt.Errorf("raftnode: members' CA: %w", err)
-	}
-	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool}, nil
+	return config, nil
 }
 
 // errNotMember is wrapped by the error for a certificate from the right CA that identifies no member, or not the member

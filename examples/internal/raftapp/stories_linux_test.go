@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -47,12 +46,6 @@ func TestStories(t *testing.T) {
 		"rollback-loses-writes":       with(rollbackLosesWrites, join(earlyKind, unknownSkips)),
 	}.run(t, "rollback-loses-writes", "old-voter-panics", "snapshot-panics", "forwarded-writes-fail",
 		"cold-start", "new-kind-after-commit", "quorum-frozen")
-}
-
-func TestManualQuotesTheRecipe(t *testing.T) {
-	if !showtest.Wiring(t, "feature.go", "../../../docs/guides/cluster.md", "entryKind", "committed") {
-		t.Error("docs/guides/cluster.md does not show the recipe for a new kind of entry")
-	}
 }
 
 // The old voter crashes on the new leader's entries, so it starts its prepared binary.

@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -66,13 +67,22 @@ type startupCheck struct {
 
 // run implements restart.Method.Check for the binary at path.
 func (s *startupCheck) run(ctx context.Context, path string) error {
-	if err := s.rereadFiles(ctx, path); err != nil {
-		return unstartable{fmt.Errorf("the next start would fail: %w", err)}
+	filesErr := s.rereadFiles(ctx, path)
+	if filesErr != nil && !errors.Is(filesErr, mtls.ErrRejected) {
+		return unstartable{fmt.Errorf("the next start would fail: %w", filesErr)}
 	}
-	if s.method.Check == nil {
-		return nil
+
+	if s.method.Check != nil {
+		if err := s.method.Check(ctx, path); err != nil {
+			return err
+		}
 	}
-	return s.method.Check(ctx, path)
+
+	// An invalid certificate does not block a rollback, so it comes last, where it cannot hide a failure that does.
+	if filesErr != nil {
+		return unstartable{filesErr}
+	}
+	return nil
 }
 
 // rereadFiles returns the first failure that would stop the next start of the binary at path.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -38,6 +39,14 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 	err := p.checkMethod(ctx, acceptable)
 	if err == nil {
 		return passes("%s", p.Method.Name)
+	}
+
+	// The server would still start with an invalid certificate, so a rollback goes ahead.
+	if errors.Is(err, mtls.ErrRejected) {
+		f := fails("The server would start with an invalid certificate.", err.Error(),
+			"Replace the certificate or its CA file first. The server keeps running meanwhile.", "")
+		f.Warns = p.rollsBack()
+		return f
 	}
 
 	// A missing binary is not the restart method's fault, and the check binary-unchanged reports it.

@@ -1,0 +1,191 @@
+package raftcluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leaderlast/leaderlast/internal/backend"
+)
+
+// The defaults of TransportConfig.Network.
+const (
+	defaultMaxPool = 3
+	defaultTimeout = 2 * time.Second // raft accepts no entries for this long if the target of a transfer freezes
+)
+
+// A TransportConfig configures a [Transport].
+type TransportConfig struct {
+	// Server is the *httpserver.Server or *daemon.Server that upgrades this member. If it is nil, as in a test of your
+	// store, raft runs without upgrades and a warning is logged.
+	Server backend.Server
+
+	// CAFile, CertFile and KeyFile name the PEM or DER files for mutual TLS: the members' CA, this member's
+	// certificate, and its private key. Set all three, or none for plain TCP without authentication.
+	//
+	// Any certificate from the CA is admitted, so use that CA for nothing else. The certificate must allow server and
+	// client authentication, and name the host of this member's address in raft's configuration.
+	//
+	// The files are read at startup, and checked before every upgrade and restart. A file that cannot be loaded also
+	// refuses a rollback, because no binary would start. A certificate that is merely invalid does not.
+	CAFile, CertFile, KeyFile string
+
+	// URL is optional, and looks up the address at which remote operators reach a member. See [JoinConfig.URL].
+	URL func(ctx context.Context, s raft.Server) (string, error)
+
+	// Network holds raft's optional settings for the transport. MaxPool defaults to 3, and Timeout to two seconds. Its
+	// Logger also receives the messages of this package. Stream must be nil: for your own stream layer, use [Share]
+	// and [Join]. MaxRPCsInFlight is always 1, because raft's pipeline can deadlock when the leader steps down.
+	Network raft.NetworkTransportConfig
+}
+
+// A Transport is a raft transport whose port also carries the upgrade requests between members. Start raft with
+// [Transport.NewRaft]. Raft closes the Transport when it shuts down.
+type Transport struct {
+	*raft.NetworkTransport
+
+	config    TransportConfig
+	slot      *backend.Slot // nil without a Server
+	certs     *certificates // nil without TLS
+	toMembers raft.StreamLayer
+	log       Logger
+	node      *Node // set by NewRaft
+}
+
+// NewTransport opens this member's raft port, in place of raft.NewTCPTransport. bind is the address to listen on, and
+// advertise is the address that other members dial, or nil if that is the same.
+//
+// It calls the Boot method of c.Server if necessary, so call it before you open any store, or call Boot first. The
+// error wraps [fs.ErrInvalid] if only some of the TLS files are named. Members with and without TLS cannot communicate.
+func NewTransport(bind string, advertise net.Addr, c TransportConfig) (*Transport, error) {
+	t := &Transport{config: c}
+
+	// Boot comes first: it counts this start, so that a new binary is rolled back if it fails in the steps below.
+	var err error
+	if c.Server != nil {
+		if t.slot, err = c.Server.ClusterSlot(); err != nil {
+			return nil, err
+		}
+	}
+
+	if c.Network.Stream != nil {
+		return nil, fmt.Errorf("raftcluster: TransportConfig.Network.Stream is set: "+
+			"for your own stream layer, use Share and Join: %w", fs.ErrInvalid)
+	}
+	if t.certs, err = loadCertificates(&c); err != nil {
+		return nil, err
+	}
+
+	network := c.Network
+	if t.certs == nil {
+		network.Stream, t.toMembers, err = ListenTCP(bind, advertise)
+	} else {
+		network.Stream, t.toMembers, err = ListenTLS(bind, advertise, t.certs.running)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	network.MaxPool = cmp.Or(network.MaxPool, defaultMaxPool)
+	network.Timeout = cmp.Or(network.Timeout, defaultTimeout)
+	network.MaxRPCsInFlight = 1
+	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&network)
+
+	t.log = nopLogger{}
+	if network.Logger != nil { // raft has filled in its default
+		t.log = network.Logger
+	}
+	return t, nil
+}
+
+// NewRaft starts raft on t, in place of raft.NewRaft, and makes the Server of t a member of that cluster. Call it once,
+// before the Server starts to serve. It applies [Wrap] to fsm, unless fsm is a result of Wrap or [WrapEntries].
+//
+// The Server gets defaults for Upgrade.Cluster, Tracking and PeerClient. Before a restart, it shuts raft down and then
+// calls your Upgrade.Stop, which may close the stores. Under package daemon, that shutdown is a stop function, as if
+// NewRaft had called OnStop.
+func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.StableStore,
+	snapshots raft.SnapshotStore) (*raft.Raft, error) {
+	if t.node != nil {
+		return nil, errors.New("raftcluster: NewRaft was called before: each raft needs its own Transport")
+	}
+	if _, isWrapped := fsm.(interface{ layer() *wrapped }); !isWrapped {
+		fsm = Wrap(fsm)
+	}
+
+	r, err := raft.NewRaft(config, fsm, logs, stable, snapshots, t)
+	if err != nil {
+		return nil, err
+	}
+
+	upgrades := http.NotFoundHandler()
+	if t.slot != nil {
+		upgrades = t.slot.Peers
+	}
+	t.node, err = Join(JoinConfig{
+		Raft:     r,
+		Local:    config.LocalID,
+		FSM:      fsm,
+		Logs:     logs,
+		Members:  t.toMembers,
+		Upgrades: upgrades,
+		URL:      t.config.URL,
+		Logger:   t.log,
+	})
+	if err != nil {
+		return nil, errors.Join(err, r.Shutdown().Error())
+	}
+
+	if t.slot == nil {
+		t.log.Warn("raft runs without upgrades, because TransportConfig.Server is nil")
+		return r, nil
+	}
+	t.fillSlot(r, config.LocalID)
+	return r, nil
+}
+
+// fillSlot hands the backends of r, whose own ID is local, to the Server.
+func (t *Transport) fillSlot(r *raft.Raft, local raft.ServerID) {
+	t.slot.Cluster = t.node.Cluster
+	t.slot.Tracking = t.node.Tracking
+	t.slot.PeerClient = t.node.PeerClient
+	t.slot.OnStop(func(context.Context) error { return r.Shutdown().Error() })
+
+	if t.certs != nil {
+		t.slot.Reread = func() error {
+			servers := r.GetConfiguration().Configuration().Servers
+			return t.certs.check(t.dialedHost(servers, local), len(servers) > 1)
+		}
+	}
+}
+
+// dialedHost returns the host that other members dial to reach the server id, or "" if it is not among servers. That
+// need not be the advertised host: a member may have been added by name.
+func (t *Transport) dialedHost(servers []raft.Server, id raft.ServerID) string {
+	var address raft.ServerAddress
+	for _, server := range servers {
+		if server.ID == id {
+			address = server.Address
+		}
+	}
+
+	// Raft prefers the provider's answer, and falls back to the configuration.
+	if provider := t.config.Network.ServerAddressProvider; provider != nil {
+		if provided, err := provider.ServerAddr(id); err == nil {
+			address = provided
+		}
+	}
+
+	host, _, _ := net.SplitHostPort(string(address)) // "" on error
+	return host
+}
+
+// Node returns the upgrade backends, for example to call [Member.Sync]. It returns nil before [Transport.NewRaft].
+func (t *Transport) Node() *Node { return t.node }

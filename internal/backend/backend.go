@@ -1,0 +1,30 @@
+// Package backend connects a cluster backend to an httpserver.Server or a daemon.Server. Neither side may import the
+// other: a standalone server must not link raft, and a backend must not link the engine.
+package backend
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A Server is a *httpserver.Server or a *daemon.Server.
+type Server interface {
+	// ClusterSlot boots the server if necessary, and returns the Slot for its cluster backend.
+	ClusterSlot() (*Slot, error)
+}
+
+// A Slot is the place of a cluster backend in a Server. The backend must fill it before the server starts to serve.
+type Slot struct {
+	// The server provides these fields.
+	Peers  http.Handler                           // serves the upgrade requests of other members
+	OnStop func(stop func(context.Context) error) // runs stop before a restart, ahead of the application's Stop hook
+
+	// The backend fills these fields. The first three are defaults for the fields of upgrade.Config.
+	Cluster    cluster.Membership
+	Tracking   tracking.Store
+	PeerClient *http.Client
+	Reread     func() error // checks the files that the backend's next start reads; may be nil
+}
