@@ -56,6 +56,24 @@ func (m *Member) servers() []listedServer {
 	return c.list(latest)
 }
 
+// settledServers is like servers, but looks twice if a follower sees a configuration for the first time. One look
+// cannot confirm it, however long ago it was committed, so a member that has joined would count as unhealthy.
+func (m *Member) settledServers() []listedServer {
+	servers := m.servers()
+	if !m.configs.awaitsBound() {
+		return servers
+	}
+	time.Sleep(storeDelay)
+	return m.servers()
+}
+
+// awaitsBound reports whether the newest configuration is unconfirmed, and was seen too recently to bound its index.
+func (c *configurations) awaitsBound() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.unconfirmed) > 0 && c.last == unknown
+}
+
 // byID sorts servers by ID, in place.
 func byID(servers []raft.Server) {
 	stable.Sort(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })

@@ -138,7 +138,7 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 		return nil, fmt.Errorf("raftcluster: members: %w", context.Cause(ctx))
 	}
 
-	servers := m.servers()
+	servers := m.settledServers()
 	if len(servers) == 0 {
 		return nil, fmt.Errorf("raftcluster: members: %s has no raft configuration; bootstrap the cluster, or add this member to it", m.c.Local)
 	}

@@ -198,3 +198,30 @@ func TestTransportWithoutServer(t *testing.T) {
 		t.Error("a second raft has started on the same transport")
 	}
 }
+
+// The first status after a join must not report the new member as unhealthy, also if it comes from an idle follower.
+func TestFollowerSeesJoinedMemberAtOnce(t *testing.T) {
+	f := newJoined(t, 2)
+	leader, follower := f.servers[0], f.servers[1]
+	noError(t, follower.node.Cluster.Sync(t.Context()))
+
+	transport := newTransport(t, raftcluster.TransportConfig{})
+	config := *leader.conf
+	config.LocalID = "m3"
+	logs := raft.NewInmemStore()
+	joiner, err := transport.NewRaft(&config, &kv{}, logs, logs, raft.NewInmemSnapshotStore())
+	noError(t, err)
+	defer func() { joiner.Shutdown().Error() }()
+
+	added := leader.raft.AddVoter("m3", transport.LocalAddr(), 0, 0)
+	noError(t, added.Error())
+	for follower.raft.CommitIndex() < added.Index() {
+		time.Sleep(time.Millisecond) // raft signals no commit on a follower
+	}
+
+	members, err := follower.node.Cluster.Members(t.Context())
+	noError(t, err)
+	if len(members) != 3 || !members[2].Healthy {
+		t.Errorf("the members are %+v", members)
+	}
+}
