@@ -3,43 +3,35 @@ package daemon
 import (
 	"context"
 	"errors"
-	"io"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
+	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 )
 
-// Raft shuts down in the order of the stop functions: after what was registered later, and before its stores.
-func TestRaftIsAStopFunction(t *testing.T) {
+// A backend stops in the order of the stop functions: after what was registered later, and before its stores.
+func TestBackendIsAStopFunction(t *testing.T) {
+	var stopped []string
+	stop := func(name string) func(context.Context) error {
+		return func(context.Context) error {
+			stopped = append(stopped, name)
+			return nil
+		}
+	}
+
 	s := booted(t)
-	s.SyncTimeout = -1 // this raft has no cluster
-	transport, err := raftcluster.NewTransport("127.0.0.1:0", nil, raftcluster.TransportConfig{Server: s})
+	slot, err := s.ClusterSlot()
 	if err != nil {
 		t.Fatal(err)
 	}
-
-	var r *raft.Raft
-	var forStore, forServer raft.RaftState
-	s.OnStop(func(context.Context) error {
-		forStore = r.State()
-		return nil
-	})
-
-	config := raft.DefaultConfig()
-	config.LocalID = "m1"
-	config.LogOutput = io.Discard
-	logs := raft.NewInmemStore()
-	r, err = transport.NewRaft(config, new(raft.MockFSM), logs, logs, raft.NewInmemSnapshotStore())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.OnStop(func(context.Context) error {
-		forServer = r.State()
-		return nil
-	})
+	slot.Cluster = cluster.Single("m1", "")
+	slot.Tracking = trackingtest.NewMemory()
+	s.OnStop(stop("store"))
+	slot.OnStop(stop("backend"))
+	s.OnStop(stop("server"))
 
 	ctx, cancel := context.WithCancel(t.Context())
 	s.Serving = func() error {
@@ -49,8 +41,8 @@ func TestRaftIsAStopFunction(t *testing.T) {
 	if err := s.Run(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if forServer == raft.Shutdown || forStore != raft.Shutdown {
-		t.Errorf("raft was %v when the server stopped, and %v when the store did", forServer, forStore)
+	if want := []string{"server", "backend", "store"}; !slices.Equal(stopped, want) {
+		t.Errorf("the order was %q, want %q", stopped, want)
 	}
 }
 

@@ -35,6 +35,7 @@ type Server struct {
 
 	service service.Service
 	cluster service.ClusterSlot
+	booted  bool // Boot has succeeded
 }
 
 // settings returns a copy of the server's current public fields, for package service.
@@ -131,12 +132,13 @@ func (s *Server) Command() *cobra.Command { return s.settings().Command() }
 // Call it before you open a database or anything else that another version also opens. ListenAndServe and Serve call it
 // if necessary. Once it has succeeded, further calls do nothing.
 func (s *Server) Boot() error {
-	if s.Started != nil && s.Sockets != nil {
+	if s.booted {
 		return nil
 	}
 
 	c := s.settings()
 	err := s.service.Boot(c)
+	s.booted = err == nil
 	s.Started = c.Started
 	s.Sockets = c.Sockets
 	s.Upgrade.Logger = c.Upgrade.Logger
