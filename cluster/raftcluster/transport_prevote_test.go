@@ -85,7 +85,8 @@ func TestPreVoteOfOlderRaft(t *testing.T) {
 			defer other.Close()
 			answerVotes(t, other, tc.term)
 
-			own := newTransport(t, raftcluster.TransportConfig{Network: raft.NetworkTransportConfig{Timeout: time.Minute}})
+			patient := raft.NetworkTransportConfig{Timeout: time.Minute}
+			own := newTransport(t, raftcluster.TransportConfig{Network: patient})
 			var resp raft.RequestPreVoteResponse
 			err = own.RequestPreVote("m2", other.LocalAddr(), &raft.RequestPreVoteRequest{Term: 5}, &resp)
 			if (err != nil) != tc.wantErr || resp.Granted != tc.wantGranted || resp.Term != tc.wantTerm {

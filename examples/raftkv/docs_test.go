@@ -88,7 +88,8 @@ func TestDocs(t *testing.T) {
 	if foreign := added(binary, shown); len(shown) == 0 || len(foreign) > 0 {
 		t.Errorf("the page has %d lines, and these are not in main.go, or not in that place: %q", len(shown), foreign)
 	}
-	news = slices.DeleteFunc(news, func(line string) bool { return strings.Contains(line, `"min-healthy"`) }) // for tests
+	onlyForTests := func(line string) bool { return strings.Contains(line, `"min-healthy"`) }
+	news = slices.DeleteFunc(news, onlyForTests)
 	if hidden := added(shown, news); len(hidden) > 0 {
 		t.Errorf("the page does not show %q", hidden)
 	}

@@ -49,7 +49,8 @@ var table = []row{
 
 	// The raft backend. Only these packages and the examples import raft.
 	{Package: "cluster/raftcluster",
-		Ours:   []string{"cluster", "tracking", "internal/wait", "internal/replica", "internal/mtls", "internal/backend"},
+		Ours: []string{"cluster", "tracking", "internal/wait", "internal/replica", "internal/mtls",
+			"internal/backend"},
 		Others: []string{raft}},
 	{Package: "cluster/raftcluster/raftnode",
 		Ours:   []string{"cluster", "cluster/raftcluster", "internal/replica", "internal/mtls"},
