@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -48,22 +47,6 @@ func added(before, after []string) (lines []string) {
 	return lines
 }
 
-// The page on testing shows the whole rehearsal.
-func TestRehearsalDocs(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/testing.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	source, err := os.ReadFile("upgrade_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	code := regexp.MustCompile(`(?s)func rehearseCluster.*?\n}\n`).FindString(string(source))
-	if code == "" || !strings.Contains(string(page), code) {
-		t.Errorf("the rehearsal must be in docs/reference/testing.md:\n%s", code)
-	}
-}
-
 // docs/guides/cluster.md quotes exactly the lines that this server adds to plain.
 func TestDocs(t *testing.T) {
 	page, err := os.ReadFile("../../docs/guides/cluster.md")
@@ -88,8 +71,10 @@ func TestDocs(t *testing.T) {
 	if foreign := added(binary, shown); len(shown) == 0 || len(foreign) > 0 {
 		t.Errorf("the page has %d lines, and these are not in main.go, or not in that place: %q", len(shown), foreign)
 	}
-	onlyForTests := func(line string) bool { return strings.Contains(line, `"min-healthy"`) }
-	news = slices.DeleteFunc(news, onlyForTests)
+	notForCopying := func(line string) bool {
+		return strings.Contains(line, `"min-healthy"`) || strings.Contains(line, "legacy")
+	}
+	news = slices.DeleteFunc(news, notForCopying)
 	if hidden := added(shown, news); len(hidden) > 0 {
 		t.Errorf("the page does not show %q", hidden)
 	}

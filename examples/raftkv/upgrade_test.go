@@ -9,26 +9,36 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradetest"
 )
 
 func TestUpgrade(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	hosttest.Needs(t, exec.Command("git", "cat-file", "-e", "HEAD:./main.go").Run() == nil, "the Git history")
-	rehearseCluster(t)
+	tlsFlags := []string{"-tls-ca={certs}/ca.pem", "-tls-cert={certs}/member.pem", "-tls-key={certs}/member.key"}
+	rehearseCluster(t, "HEAD", tlsFlags, nil)
 }
 
-func rehearseCluster(t *testing.T) {
+// A cluster of library version 0.6.0 keeps its flag -certs and its upgrade directory.
+func TestUpgradeFromReleased(t *testing.T) {
+	rehearseCluster(t, committest.Sixth, []string{"-certs={certs}"}, []string{"RAFTKV_DIR=data/upgrades"})
+}
+
+// rehearseCluster upgrades three members from revision to the working tree, and verifies that no write is lost.
+func rehearseCluster(t *testing.T, revision string, tlsFlags, env []string) {
+	tiertest.Need(t, tiertest.Proof)
+	hosttest.Needs(t, exec.Command("git", "cat-file", "-e", revision+":./main.go").Run() == nil, "the Git history")
+
+	args := []string{"-id={member}", "-http={addr}", "-members={peers:{member}={host}:7000}", "-min-healthy=1s"}
 	written := 0
 	upgradetest.Rehearse(t, upgradetest.Rehearsal{
-		Revision: "HEAD", Members: 3,
-		Args: []string{"-id={member}", "-http={addr}", "-members={peers:{member}={host}:7000}",
-			"-tls-ca={certs}/ca.pem", "-tls-cert={certs}/member.pem", "-tls-key={certs}/member.key",
-			"-min-healthy=1s"},
-		Files:   map[string]string{"release.pub": "{key}"},
-		Request: func(ctx context.Context, addr string) error { return put(ctx, addr, "load", "x") },
+		Revision: revision,
+		Members:  3,
+		Args:     append(args, tlsFlags...),
+		Env:      env,
+		Files:    map[string]string{"release.pub": "{key}"},
+		Request:  func(ctx context.Context, addr string) error { return put(ctx, addr, "load", "x") },
 		Check: func(ctx context.Context, step upgradetest.Step) error {
 			for i := range written {
 				if got, err := get(ctx, step.Addr, fmt.Sprint(i)); err != nil || got != fmt.Sprint("value ", i) {
