@@ -17,8 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Server runs your servers of any protocol in a process that can upgrade its own binary. You may change the Data and
-// Restart fields of its Config until [Server.Boot] or the first Listen, and the other fields until [Server.Run].
+// A Server runs your servers of any protocol in a process that can upgrade its own binary. You may change Data and
+// Restart.ListenConfig until [Server.Boot] or the first Listen, and the other fields of its Config until [Server.Run].
 type Server struct {
 	Config
 

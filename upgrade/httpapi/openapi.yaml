@@ -423,6 +423,7 @@ paths:
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Probe"
+        - $ref: "#/components/parameters/Installed"
         - $ref: "#/components/parameters/AllowOutage"
         - $ref: "#/components/parameters/BakeTime"
         - $ref: "#/components/parameters/Waves"
@@ -446,6 +447,7 @@ paths:
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Replace"
         - $ref: "#/components/parameters/Probe"
+        - $ref: "#/components/parameters/Installed"
         - $ref: "#/components/parameters/AllowOutage"
         - $ref: "#/components/parameters/BakeTime"
         - $ref: "#/components/parameters/Waves"
@@ -718,6 +720,11 @@ components:
       name: probe
       in: query
       description: Start the new program of what is staged once, as a run does first; for who has the right run
+      schema: { $ref: "#/components/schemas/Flag" }
+    Installed:
+      name: installed
+      in: query
+      description: Check a restart into the installed files instead of an upgrade
       schema: { $ref: "#/components/schemas/Flag" }
     AllowOutage:
       name: allow-outage
@@ -1031,6 +1038,7 @@ components:
       required: [ready, product, version, checks]
       properties:
         ready: { type: boolean }
+        installed: { type: boolean, description: The report is about restart --installed }
         product: { type: string }
         version: { type: string }
         program: { type: string }
@@ -1390,6 +1398,7 @@ components:
         max_archive: { type: integer, format: int64, description: "most bytes of an archive that the member asked takes" }
         feed: { $ref: "#/components/schemas/Feed" }
         waves: { $ref: "#/components/schemas/Waves" }
+        rolled_back: { type: string, description: The version that was rolled back automatically after its trial }
         alarms:
           type: array
           description: The alarms that are raised and not overruled

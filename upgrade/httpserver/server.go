@@ -22,9 +22,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Server runs an [http.Server] in a process that can upgrade its own binary. You may change the Data and Restart
-// fields of its Config until [Server.Boot], and the other fields until you call [Server.ListenAndServe] or
-// [Server.Serve].
+// A Server runs an [http.Server] in a process that can upgrade its own binary. You may change Data and
+// Restart.ListenConfig until [Server.Boot], and the other fields of its Config until you call [Server.ListenAndServe]
+// or [Server.Serve].
 type Server struct {
 	Config
 
@@ -35,7 +35,6 @@ type Server struct {
 
 	service service.Service
 	cluster service.ClusterSlot
-	booted  bool // Boot has succeeded
 }
 
 // settings returns a copy of the server's current public fields, for package service.
@@ -132,13 +131,8 @@ func (s *Server) Command() *cobra.Command { return s.settings().Command() }
 // Call it before you open a database or anything else that another version also opens. ListenAndServe and Serve call it
 // if necessary. Once it has succeeded, further calls do nothing.
 func (s *Server) Boot() error {
-	if s.booted {
-		return nil
-	}
-
 	c := s.settings()
 	err := s.service.Boot(c)
-	s.booted = err == nil
 	s.Started = c.Started
 	s.Sockets = c.Sockets
 	s.Upgrade.Logger = c.Upgrade.Logger

@@ -32,9 +32,9 @@ func TestRollbackOfDeadlock(t *testing.T) {
 	t.Parallel()
 	const counted = "1 with an HTTP request in flight"
 	matrix := tiertest.NewMatrix(t, "full log pipe")
-	for fault, want := range map[string][]string{
-		"full log pipe": {"the restart cuts 1 request", counted},
-		"Release fails": {counted},
+	for fault, inStatus := range map[string]string{
+		"full log pipe": "the restart cuts 1 request",
+		"Release fails": counted,
 	} {
 		matrix.Run(fault, func(t *testing.T) {
 			s := start(t, "deadlock", "FAULT="+fault)
@@ -42,7 +42,8 @@ func TestRollbackOfDeadlock(t *testing.T) {
 			hanging, err := http.Get("http://" + s.Addr)
 			s.Must(err)
 			defer hanging.Body.Close()
-			s.prints("rollback --yes --watch", 0, want...)
+			s.prints("rollback --yes --watch", 0, counted)
+			s.prints("status", 0, inStatus)
 		})
 	}
 }

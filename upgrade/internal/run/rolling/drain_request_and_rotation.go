@@ -146,6 +146,8 @@ func (r *Restarter) Drained() bool { return r.drained.Load() != nil }
 // leaveRotation takes this member out of service for a drain, in two calls. The first makes the health route fail. The
 // second, once load balancers have noticed, records that the member is drained. In between, the loop asks the Busy hook
 // again, since new work may begin until then.
+//
+// The listeners are not paused. No process will inherit them, so the clients in their queues would be lost.
 func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 	if r.Drained() {
 		return r.recordDrained(ctx, v)

@@ -26,16 +26,17 @@ func withSeveritySign(v term.View, severity situation.Severity, text string) []s
 
 // FindingLines formats the problems and notices that were derived from a status. It omits those about the run, the
 // release feed and the data, which other sections of the output cover. An abridged screen shows only the worst, and
-// those about restarts and interrupted work.
+// those about restarts, interrupted work, a late rollback and a withdrawal.
 func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	for _, f := range sit.Findings {
 		switch f.Topic {
 		case situation.TopicRun, situation.TopicFeed, situation.TopicData:
 			continue // other sections cover these
-		case situation.TopicCut, situation.TopicRestart:
+		case situation.TopicCut, situation.TopicRestart, situation.TopicRolledBack:
 			// Even an abridged screen shows these.
 		default:
-			if v.Brief && len(lines) > 0 {
+			withdrawn := f.Topic == situation.TopicRelease && f.Severity == situation.Critical
+			if v.Brief && len(lines) > 0 && !withdrawn {
 				continue
 			}
 		}
