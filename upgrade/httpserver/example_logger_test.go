@@ -9,9 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// The library logs to standard error through hclog, unless you set your own logger before Boot. That logger is also the
-// default of Restart.Logger, API.Logger and Data.Logger. The watchdog always writes to standard error, because it runs
-// before your configuration is read.
+// The library logs to standard error through hclog, until you set your own logger. That logger is also the default of
+// Restart.Logger, API.Logger and Data.Logger. The watchdog always writes to standard error, because it runs before your
+// configuration is read.
 func Example_logger() {
 	self := httpserver.New(httpserver.Config{Product: "hello", Version: version, Keys: []string{"release.pub"}})
 	logAsJSON(self)
