@@ -39,9 +39,13 @@ func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 		s.Mux.Handle(prefix+"/", api)
 		return nil
 	}
-	roots := []string{prefix + "/system/upgrade", prefix + "/profiles/" + tracking.ProfileName}
-	srv.Handler = &router{app: handlerOf(srv), api: api, roots: roots}
+	srv.Handler = &router{app: handlerOf(srv), api: api, roots: upgradeRoots(prefix)}
 	return nil
+}
+
+// upgradeRoots returns the paths below which an API with that prefix has its upgrade routes.
+func upgradeRoots(prefix string) []string {
+	return []string{prefix + "/system/upgrade", prefix + "/profiles/" + tracking.ProfileName}
 }
 
 func handlerOf(srv *http.Server) http.Handler {

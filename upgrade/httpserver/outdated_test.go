@@ -41,6 +41,14 @@ func TestRefuseOutdatedKeepsTheLibrarysRoutes(t *testing.T) {
 			s.Mux.Handle("/", appHandler)
 			return http.MaxBytesHandler(s.Mux, 1<<20)
 		},
+		"own route below the API's prefix": func(s *Server) http.Handler {
+			s.Mux = http.NewServeMux()
+			outer := http.NewServeMux()
+			outer.Handle("/orders", appHandler)
+			outer.Handle("/api/v3/orders", appHandler)
+			outer.Handle("/", s.Mux)
+			return outer
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			backend := fleettest.NewMemory(fleettest.MemoryConfig{})
@@ -54,6 +62,7 @@ func TestRefuseOutdatedKeepsTheLibrarysRoutes(t *testing.T) {
 
 			migrate(t, backend)
 			awaitAnswer(t, host, "/orders", "503 outdated")
+			awaitAnswer(t, host, "/api/v3/orders", "503 outdated")
 			awaitAnswer(t, host, "/healthz", "503 outdated")
 			code, body := get(t, "http://"+host+statusPath)
 			if code != http.StatusOK || !strings.Contains(body, "2.0.0") {

@@ -21,9 +21,8 @@ const (
 )
 
 // RefuseOutdated returns a handler that calls next only while this binary may use the data of its fleet. The library's
-// own routes stay available if they are registered on next, or on the result of apiMux. Both apiMux and its result may
-// be nil.
-func (s *Service) RefuseOutdated(next http.Handler, apiMux func() *http.ServeMux) http.Handler {
+// own routes stay available if they are registered on next, or if isAPI, which may be nil, recognizes them.
+func (s *Service) RefuseOutdated(next http.Handler, isAPI func(*http.Request) bool) http.Handler {
 	if next == nil {
 		next = http.DefaultServeMux
 	}
@@ -37,7 +36,7 @@ func (s *Service) RefuseOutdated(next http.Handler, apiMux func() *http.ServeMux
 			return
 		}
 
-		forLibrary := routesToLibrary(nextMux, r) || (apiMux != nil && routesToLibrary(apiMux(), r))
+		forLibrary := routesToLibrary(nextMux, r) || (isAPI != nil && isAPI(r))
 		if forLibrary {
 			next.ServeHTTP(w, r)
 			return
