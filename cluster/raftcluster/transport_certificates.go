@@ -61,11 +61,12 @@ func (c *certificates) check(host string, hasPeers bool) error {
 	if err != nil {
 		return err
 	}
+	if !hasPeers { // nobody dials this member, or knows its present CA
+		return c.files.Verify(next, "")
+	}
+
 	if err := c.files.Verify(next, host); err != nil {
 		return err
-	}
-	if !hasPeers {
-		return nil
 	}
 	return c.files.VerifyChange(c.running, next)
 }

@@ -85,12 +85,19 @@ func TestCertificateFilesOfAnotherCA(t *testing.T) {
 // The host that counts is the one in raft's configuration, not the advertised 127.0.0.1.
 func TestCertificateFilesNameTheHost(t *testing.T) {
 	c := withFiles(t, newAuthority(t))
-	noError(t, checkOfFiles(t, c, "localhost:7001")())
+	other := raft.Server{ID: "m2", Address: newTransport(t, c).LocalAddr()}
+	noError(t, checkOfFiles(t, c, "localhost:7001", other)())
 
-	err := checkOfFiles(t, c, "127.0.0.9:7001")()
+	err := checkOfFiles(t, c, "127.0.0.9:7001", other)()
 	if !errors.Is(err, mtls.ErrRejected) || !errors.As(err, new(x509.HostnameError)) {
 		t.Errorf("a certificate for another host: %v", err)
 	}
+}
+
+// Nobody dials the only member, so its certificate may name any host.
+func TestCertificateFilesOfTheOnlyMember(t *testing.T) {
+	c := withFiles(t, newAuthority(t))
+	noError(t, checkOfFiles(t, c, "127.0.0.9:7001")())
 }
 
 // The member is alone, so it may also change its CA in one step.

@@ -20,6 +20,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	// A member that has stopped, or a proxy in front of it, closes connections too. Ask for a vote in term 0, which
 	// every version of raft answers, and no member of a cluster grants.
 	var vote raft.RequestVoteResponse
+	//lint:ignore SA1019 old versions of raft read the address only from Candidate
 	probe := &raft.RequestVoteRequest{RPCHeader: args.RPCHeader, Candidate: args.Addr}
 	if t.RequestVote(id, target, probe, &vote) != nil {
 		return err
