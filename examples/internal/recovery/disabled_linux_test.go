@@ -59,7 +59,12 @@ func TestServesWithoutUpgrades(t *testing.T) {
 			if out := s.prints("status -o json", 0, `"upgrades_disabled"`); strings.Contains(out, `"stage"`) {
 				t.Errorf("the status offers to stage: %s", out)
 			}
-			s.prints("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1], "1 fail")
+			if name == "variable" { // a packaged server checks its restart instead
+				s.prints("check", 0, "restart --installed")
+			} else {
+				s.prints("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1], "1 fail")
+			}
+			s.prints("check RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
 			s.prints("stage --yes RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
 			s.prints("available", upgradecmd.CodeRefused, disabled, c[1])
 			logsOnce(s)

@@ -96,7 +96,7 @@ func (m *moment) rolledBackFinding() Finding {
 	if Allows(&m.Status, "unstage") {
 		detail += `, or "unstage"`
 	}
-	headline := m.RolledBack + " was rolled back automatically after its trial"
+	headline := m.RolledBack + " was rolled back automatically"
 	return Finding{Topic: TopicRolledBack, Severity: Warning, Headline: headline, Detail: detail}
 }
 
