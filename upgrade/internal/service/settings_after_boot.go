@@ -52,7 +52,7 @@ func (s *Service) applyLateSettings(c *Config) {
 
 	// The application may have opened the data by now, so it is too late to copy or restore it.
 	if field := changedDataField(&s.booted.data, &c.Data); field != "" {
-		log.Warn("Config.Data." + field + " was set after Boot, and has no effect: set it right after New")
+		log.Warn(field + " was set after Boot, and has no effect: set it right after New")
 	}
 }
 
@@ -60,17 +60,17 @@ func (s *Service) applyLateSettings(c *Config) {
 func changedDataField(before, now *datacopy.Config) string {
 	switch {
 	case before.Path != now.Path:
-		return "Path"
+		return "Config.Data.Path"
 	case now.Path == "": // the other fields are unused
 		return ""
 	case before.Check == nil && now.Check != nil:
-		return "Check"
+		return "Config.Data.Check"
 	case before.Format == nil && now.Format != nil:
-		return "Format"
+		return "Config.Data.Format"
 	case before.NoCopy != now.NoCopy:
-		return "NoCopy"
+		return "Config.Data.NoCopy"
 	case !slices.Equal(before.Skip, now.Skip):
-		return "Skip"
+		return "Config.Data.Skip"
 	}
 	return ""
 }
