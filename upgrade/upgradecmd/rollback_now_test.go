@@ -92,7 +92,7 @@ func TestRollbackNow(t *testing.T) {
 		want        []string
 		queries     int
 	}{
-		{"asked, and yes", "y\n", backNow, "rollback --now", CodeOK, []string{"is running: ", "Then the members on 4.12.0 roll back to 4.11.2", one, "Watch it:  provd upgrade status --watch"}, 1},
+		{"asked, and yes", "y\n", backNow, "rollback --now", CodeOK, []string{"is running: ", "Then the members on 4.12.0 roll back to 4.11.2", one, "rolled back: provd 4.11.2 on m1 m2 m3"}, 1},
 		{"asked, and no", "n\n", backNow, "rollback --now", CodeRefused, []string{"the upgrade continues"}, 0},
 		{"to the end", "", backNow, "rollback --now --watch --yes", CodeOK, []string{one, "rolled back: provd 4.11.2 on m1 m2 m3"}, 1},
 		{"while a member hangs", "", backNowHung, "rollback --now --yes", CodeOK,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -53,6 +54,12 @@ func TestStatusFromAnyMember(t *testing.T) {
 		Because: []string{"m2"},
 		Message: "m2 is down",
 		Since:   downSince,
+	}
+	for _, id := range []string{"m1", "m2", "m3"} { // all are built with this library version
+		v.report(id, func(r *tracking.Report) {
+			r.Features = features.OfMembers()
+			r.FeaturesOf = r.Boot
+		})
 	}
 
 	fromLeader := v.from("m1").statusMembers()
