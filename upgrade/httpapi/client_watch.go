@@ -71,7 +71,9 @@ type Event struct {
 // Watch continues across server restarts, and yields each line of the run's event log once and in order. It ignores
 // responses that are stale, or older than one it has seen, and reports them as an outage of that server. While none
 // of [ClientConfig.Servers] responds, it tries the other members at the addresses in the status. If a server has too
-// many long polls (see [MaxWaiting]), Watch polls about once a second instead.
+// many long polls (see [MaxWaiting]), Watch polls about once a second instead. If a release turns a standalone server
+// into a fleet member, the run is out of sight during the trial, which is reported as an outage with the reason
+// "OnTrial".
 //
 // An error is yielded last, with a zero Event. It means that ctx is done, a server refused the request, no server
 // responded for [WatchOptions.Patience], or another run has replaced this one ([ReasonRunReplaced]).
@@ -111,7 +113,7 @@ type watch struct {
 	attempt     int       // failed requests in this outage
 	quick       int       // consecutive responses that came immediately and had no change
 
-	noQuorum error // the refusal of a server that has reported no quorum in this round of an outage
+	roundCause error // a refusal in this round of an outage that matters more than the errors of the other servers
 
 	acceptedSince time.Time // since when a server that has joined a fleet has looked accepted; otherwise zero
 }
@@ -234,10 +236,11 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 
 	w.attempt++
 
-	// A lost quorum explains the errors of the other servers, so the watch keeps it to report at the end of the round.
+	// A lost quorum explains the errors of the other servers, and a trial shows that the server responds. So the watch
+	// keeps these to report at the end of the round.
 	var refusal *api.Refusal
-	if errors.As(err, &refusal) && refusal.Reason == reasons.NoQuorum {
-		w.noQuorum = err
+	if errors.As(err, &refusal) && (refusal.Reason == reasons.NoQuorum || refusal.Reason == reasons.OnTrial) {
+		w.roundCause = err
 	}
 	if w.servers.next() {
 		return nil // try the next server immediately
@@ -258,14 +261,11 @@ func (w *watch) beginOutage(server string, err error) error {
 }
 
 // takeRoundError returns the error to report for a round in which all servers have failed. That is lastErr, unless a
-// server has reported a lost quorum, which explains the errors of the others. That report is then forgotten.
+// server has set w.roundCause, which is then forgotten.
 func (w *watch) takeRoundError(lastErr error) error {
-	noQuorum := w.noQuorum
-	if noQuorum == nil {
-		return lastErr
-	}
-	w.noQuorum = nil
-	return noQuorum
+	cause := cmp.Or(w.roundCause, lastErr)
+	w.roundCause = nil
+	return cause
 }
 
 // mayRetry reports whether the watch continues after a poll of server has failed with err.
@@ -358,7 +358,7 @@ func (w *watch) adopt(status *api.Status) {
 		w.etag = w.pendingETag
 	}
 	w.servers.answered(status)
-	w.noQuorum = nil
+	w.roundCause = nil
 }
 
 // pauseAfterUsefulPoll follows a poll that had news or has waited for some. Only the watch of a large cluster pauses

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -55,8 +56,9 @@ func looksAccepted(status *api.Status) bool {
 	return !member.OnTrial && (member.Previous != nil || committed)
 }
 
-// onTrialInFleet returns the cause of the outage that the trial counts as.
+// onTrialInFleet returns the cause of the outage that the trial counts as. Its reason tells the caller that the
+// server responds.
 func onTrialInFleet(server string) error {
-	return &api.Refusal{Kind: api.Unavailable, Reason: ReasonRecordBehind,
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.OnTrial,
 		Message: server + " has joined a fleet, and its new binary is on trial", Remedy: "Ask again."}
 }

@@ -31,6 +31,7 @@ type watch struct {
 	digest        screen.Digest
 	log           screen.LogFilter
 	outage        *screen.Outage
+	onTrial       bool           // the server responds as a fleet member, whose trial hides the watched run
 	cancel        *tracking.Line // the transcript line that announced a cancellation
 	wantsRollback bool           // this command requested the rollback
 
@@ -203,15 +204,14 @@ func (w *watch) show(event httpapi.Event, status *api.Status, heard time.Time) {
 			w.showDigestOfStatus(status)
 		}
 
-	case httpapi.EventLost:
-		w.outage = w.newOutage(event.Err)
-		reporter.Lost(*w.outage)
-
-	case httpapi.EventRetry:
-		w.showRetry(event)
+	case httpapi.EventLost, httpapi.EventRetry:
+		w.showFailedPoll(event)
 
 	case httpapi.EventBack:
-		reporter.Found(w.endOutage(event, status, brief))
+		if !w.onTrial {
+			reporter.Found(w.endOutage(event, status, brief))
+		}
+		w.onTrial = false
 		reporter.Status(*status, heard)
 	}
 }
@@ -234,6 +234,20 @@ func (w *watch) showDigestOfLine(l tracking.Line) {
 func (w *watch) showDigestOfStatus(status *api.Status) {
 	if line, ok := w.digest.Status(status); ok {
 		w.s.reporter.Line(line)
+	}
+}
+
+// showFailedPoll shows why the watch has no new status: an outage, or the trial of a server that has joined a fleet.
+func (w *watch) showFailedPoll(event httpapi.Event) {
+	switch {
+	case isTrialInFleet(event.Err):
+		w.showTrialInFleet()
+	case event.Type == httpapi.EventLost, w.onTrial: // after a trial, the outage begins only now
+		w.onTrial = false
+		w.outage = w.newOutage(event.Err)
+		w.s.reporter.Lost(*w.outage)
+	default:
+		w.showRetry(event)
 	}
 }
 

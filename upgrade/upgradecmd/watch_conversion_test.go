@@ -3,6 +3,7 @@ package upgradecmd
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,7 +53,7 @@ func TestWatchFollowsAServerIntoAFleet(t *testing.T) {
 				record := trackingtest.NewMemory()
 				o := &operator{Cluster: &enginetest.Cluster{T: t}}
 				o.fleet = enginetest.NewServers(t, func(_ string, c *upgrade.Config) {
-					c.MinHealthy = 10 * time.Second
+					c.MinHealthy = 30 * time.Second
 					c.ConfirmTimeout = time.Minute
 					if c.Started.Identity.Version != "1.0.0" {
 						test.release(c)
@@ -65,7 +66,17 @@ func TestWatchFollowsAServerIntoAFleet(t *testing.T) {
 				}, "m1")
 
 				o.fleet.Begin("m1", "1.1.0")
-				t.Log(o.expect(test.wantCode, "status --watch", test.wantText))
+				out := o.expect(test.wantCode, "status --watch", test.wantText)
+				t.Log(out)
+
+				if test.wantCode == CodeOK && strings.Count(out, "1.1.0 is on trial") != 1 {
+					t.Error("want the trial reported once")
+				}
+				for _, alarming := range []string{"hangs", "put-back", "connection lost", "trying"} {
+					if test.wantCode == CodeOK && strings.Contains(out, alarming) {
+						t.Errorf("the trial is reported as an outage: %q", alarming)
+					}
+				}
 
 				o.fleet.Have(test.wantVersion)
 				if o.fleet.At("m1").Guard.OnTrial() {
