@@ -43,7 +43,8 @@ func TestRollbackOfDeadlock(t *testing.T) {
 			s.Must(err)
 			defer hanging.Body.Close()
 			s.prints("rollback --yes --watch", 0, counted)
-			s.prints("status", 0, inStatus)
+			// The event log keeps both notes about the request, but the summary has only the count.
+			s.prints("status", 0, inStatus, "Work was cut: app: the restart closed 1 connection")
 		})
 	}
 }

@@ -80,7 +80,7 @@ var table = []row{
 		"member/lifecycle", "member/peer", "member/record", "release/download", "release/feed", "release/window",
 		"state/decide", "state/rollout", "state/situation"},
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "internal/..."}},
-	{Package: "upgrade/internal/run/departure", Engine: []string{"machine/guard", "state/decide"},
+	{Package: "upgrade/internal/run/departure", Engine: []string{"machine/guard", "state/decide", "state/situation"},
 		Ours: []string{"tracking", "upgrade/restart", "internal/..."}},
 	{Package: "upgrade/internal/run/fleet", Engine: []string{"..."},
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "internal/..."}},

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -94,8 +94,7 @@ func (a *App) TakeCut() string {
 	var parts []string
 	if a.Restart.Last != nil {
 		if c := a.Restart.Last(); c.Cut+c.Hijacked > 0 {
-			parts = append(parts, fmt.Sprintf("the restart closed %s: %d with an HTTP request in flight",
-				humanize.Count(c.Cut+c.Hijacked, "connection", "connections"), c.Cut))
+			parts = append(parts, situation.CountedCut(c.Cut+c.Hijacked, c.Cut))
 		}
 	}
 	if a.Restart.Control != nil {
@@ -236,7 +235,7 @@ func (a *App) forceDrain(ctx context.Context, limit time.Duration) (undo func(),
 // none. ctx is the context of that drain, and drainErr is its result.
 func describeCutRequests(ctx context.Context, drainErr error) string {
 	if n := int(cutoff.Unfinished(ctx).Load()); n > 0 {
-		return "the restart cuts " + humanize.Count(n, "request", "requests") + " that outlasted the drain"
+		return situation.AnnouncedCut(n)
 	}
 	if drainErr != nil {
 		return "the restart cuts any requests in flight, because Drain failed: " + drainErr.Error()

@@ -2,7 +2,6 @@ package situation
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -113,7 +112,7 @@ func (m *moment) runNotices() []Finding {
 
 	runIsOpen := m.Run != nil && m.Run.CommittedAt == nil && !Idle(*status)
 	if runIsOpen && m.Run.Cut != nil {
-		cut := *m.Run.Cut
+		cut := withoutRepeats(*m.Run.Cut)
 		if Large(status) {
 			// One line is enough here, since the history has more.
 			cut.Lines = cut.Lines[:min(len(cut.Lines), 1)]
@@ -132,18 +131,6 @@ func (m *moment) runNotices() []Finding {
 		list.add(TopicRelease, Info, "The rollback target, "+target+", was withdrawn", why)
 	}
 	return list
-}
-
-// CutText lists on one line the requests and jobs that restarts interrupted.
-func CutText(cut *tracking.CutWork) string {
-	var parts []string
-	for _, line := range cut.Lines {
-		parts = append(parts, line.Member+": "+line.Text)
-	}
-	if more := cut.Total - len(cut.Lines); more > 0 {
-		parts = append(parts, fmt.Sprintf("And %d more", more))
-	}
-	return strings.Join(parts, ". ")
 }
 
 // whyArchiveUnusable returns why no run can start with the archive on record; "" if one can.

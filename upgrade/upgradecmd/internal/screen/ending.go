@@ -1,7 +1,6 @@
 package screen
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,7 +13,6 @@ import (
 // EndingText returns the final output of a watch. After a failure, it gives the cause, the state and the next steps, in
 // that order.
 func EndingText(v term.View, s *api.Status) []string {
-	s = withCutsCountedOnce(s)
 	sit := situation.Of(s, s.ObservedAt)
 
 	// Every hand-over leaves an old process behind for a while, which only the status needs to mention.
@@ -97,42 +95,10 @@ func failedByCanary(s *api.Status) bool {
 	return evidence.Verdict == tracking.VerdictFailed && evidence.Member == deref(s.Run.FailedMember)
 }
 
-// applicationOutput returns the output of a binary that canary analysis has rolled back, without the library's own
-// account of that, which the failure's summary gives.
-func applicationOutput(output []string, verdict string) []string {
-	libraryLog := regexp.MustCompile(`\[(INFO|WARN)\] +upgrade: `)
+// withoutVerdict returns the output of a binary that canary analysis has rolled back, without the lines that quote the
+// verdict, which the failure's summary gives.
+func withoutVerdict(output []string, verdict string) []string {
 	return slices.DeleteFunc(slices.Clone(output), func(line string) bool {
-		repeatsVerdict := verdict != "" && strings.Contains(line, verdict)
-		return repeatsVerdict || libraryLog.MatchString(line)
+		return verdict != "" && strings.Contains(line, verdict)
 	})
-}
-
-// withCutsCountedOnce returns s without the notes in which a process announces that it cuts requests, if its successor
-// has counted the same requests. Both are recorded, because either may be missing.
-func withCutsCountedOnce(s *api.Status) *api.Status {
-	if s.Run == nil || s.Run.Cut == nil {
-		return s
-	}
-
-	announcement := regexp.MustCompile(`^the restart cuts (\d+) requests? that outlasted the drain$`)
-	recorded := s.Run.Cut.Lines
-	cut := *s.Run.Cut
-	cut.Lines = nil
-	for _, note := range recorded {
-		announced := announcement.FindStringSubmatch(note.Text)
-		counted := announced != nil && slices.ContainsFunc(recorded, func(other tracking.Line) bool {
-			return other.Member == note.Member && strings.Contains(other.Text, ": "+announced[1]+" with an HTTP")
-		})
-		if counted {
-			cut.Total--
-		} else {
-			cut.Lines = append(cut.Lines, note)
-		}
-	}
-
-	run := *s.Run
-	run.Cut = &cut
-	status := *s
-	status.Run = &run
-	return &status
 }

@@ -29,7 +29,7 @@ func rolledBackAfterHang() api.Status {
 			}},
 		},
 		Members: []api.StatusMember{{ID: member, Healthy: true, Version: "1.0.0", Output: []string{
-			"2027-01-04T22:26:57.154Z [INFO]  upgrade: serving: version=1.1.0",
+			"2027-01-04T22:26:57.154Z [WARN]  upgrade: Config.Data.Path was set after Boot",
 			"2027/01/04 22:26:58 the pool is exhausted",
 			`{"msg":"canary analysis found a regression","text":"` + hangVerdict + `"}`,
 		}}},
@@ -62,8 +62,8 @@ func TestFailureGivesCauseStateAndNextStepOnce(t *testing.T) {
 		}
 		previous = position
 	}
-	if strings.Contains(text, "upgrade: serving") {
-		t.Errorf("the library's own log is quoted:\n%s", text)
+	if !strings.Contains(text, "Config.Data.Path was set after Boot") {
+		t.Errorf("the library's warning is missing:\n%s", text)
 	}
 }
 

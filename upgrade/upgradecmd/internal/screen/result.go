@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// warningLines repeats the warnings that members have written to the transcript, each text once.
+// warningLines lists the warnings that members have written to the transcript, each text once.
 func warningLines(v term.View, s *api.Status) (lines []string) {
 	var texts []string // in order of first appearance
 	membersByText := map[string][]string{}
@@ -261,7 +261,7 @@ func outputLines(s api.Status) (lines []string) {
 
 	output := shown.Output
 	if failedByCanary(&s) {
-		output = applicationOutput(output, s.Analysis.Evidence.Text)
+		output = withoutVerdict(output, s.Analysis.Evidence.Text)
 	}
 	if len(output) == 0 {
 		return nil
