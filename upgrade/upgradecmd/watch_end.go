@@ -111,7 +111,7 @@ func (w *watch) reportEnd(status api.Status) error {
 	w.s.reporter.Doing("")
 	w.s.setFinalStatus(status)
 	w.s.printText(func(v term.View) []string {
-		lines := stamped(v, &status, screen.EndingText(v, &status))
+		lines := stamped(v, &status, w.endingText(v, status))
 		if !v.Plain && !situation.Single(&status) {
 			lines = append([]string{""}, lines...) // separate the result from the members' lines
 		}
@@ -122,6 +122,11 @@ func (w *watch) reportEnd(status api.Status) error {
 		return &ExitError{Code: code, Err: endError(&status)}
 	}
 	return alarmError(&status)
+}
+
+// endingText returns the result of the run that has ended in status, without the warnings that the watch has printed.
+func (w *watch) endingText(v term.View, status api.Status) []string {
+	return screen.EndingText(v, w.log.WithoutPrinted(status))
 }
 
 // alarmError returns the exit error for a run that has finished although the release is not healthy, or nil.
@@ -267,7 +272,7 @@ func (w *watch) toCancelled(ctx context.Context) error {
 	}
 	w.s.reporter.Doing("")
 	w.s.setFinalStatus(status)
-	w.s.printText(func(v term.View) []string { return stamped(v, &status, screen.EndingText(v, &status)) })
+	w.s.printText(func(v term.View) []string { return stamped(v, &status, w.endingText(v, status)) })
 	return nil
 }
 

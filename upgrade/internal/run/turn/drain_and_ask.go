@@ -160,16 +160,17 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	}
 
 	t.Undrain()
-	t.editRequest(func(r *restartRequest) { r.failedDrains += time.Since(began) })
+	took := time.Since(began)
+	t.editRequest(func(r *restartRequest) { r.failedDrains += took })
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	return false, t.recordFailedDrain(ctx, v, err)
+	return false, t.recordFailedDrain(ctx, v, took, err)
 }
 
 // recordFailedDrain records another attempt in this member's turn after the drain has failed with cause, or fails the
-// turn after decide.MaxAttempts.
-func (t *Turn) recordFailedDrain(ctx context.Context, v *decide.View, cause error) error {
+// turn after decide.MaxAttempts. took is the length of that drain.
+func (t *Turn) recordFailedDrain(ctx context.Context, v *decide.View, took time.Duration, cause error) error {
 	if errors.Is(cause, socketcontrol.ErrWaitFirst) { // waiting for a long request does not use up an attempt
 		return t.returnToPrepared(ctx, v, "keeps serving until a long request has finished", 0)
 	}
@@ -180,7 +181,12 @@ func (t *Turn) recordFailedDrain(ctx context.Context, v *decide.View, cause erro
 		}
 		return t.fail(ctx, v, reasons.DrainFailed, text)
 	}
-	return t.returnToPrepared(ctx, v, "clients did not finish, retrying: "+cause.Error(), 1)
+
+	text := "clients did not finish, retrying: " + cause.Error()
+	if stall := took.Round(time.Second); stall > 0 {
+		text = fmt.Sprintf("held up new clients for %v; %s", stall, text)
+	}
+	return t.returnToPrepared(ctx, v, text, 1)
 }
 
 // returnToPrepared withdraws this member's request to restart, and adds usedAttempts to the attempts of its turn. text

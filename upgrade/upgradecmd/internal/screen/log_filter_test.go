@@ -1,7 +1,9 @@
 package screen
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,8 +70,9 @@ func TestLogFilterLosesNoFailure(t *testing.T) {
 
 			var filter LogFilter
 			var printed []tracking.Line
-			for _, event := range test.events {
-				printed = append(printed, filter.Line(&final, tracking.Line{Member: test.member, Type: event})...)
+			for i, event := range test.events {
+				line := tracking.Line{Seq: i + 1, Member: test.member, Type: event}
+				printed = append(printed, filter.Line(&final, line)...)
 			}
 			printed = append(printed, filter.End(&final)...)
 
@@ -100,5 +103,42 @@ func TestLogFilterDoesNotDelayDuringAHalt(t *testing.T) {
 		if printed := len(filter.Status(&status)) > 0; printed != test.wantPrinted {
 			t.Errorf("%s: printed is %v, want %v", test.name, printed, test.wantPrinted)
 		}
+	}
+}
+
+func TestWarningIsPrintedOnce(t *testing.T) {
+	final := rolledBackAfterHang()
+	final.Transcript.Lines = []tracking.Line{
+		{Seq: 1, Member: "m1", Type: "member.warning", Text: "before the watch"},
+		{Seq: 2, Member: "m2", Type: "member.warning", Text: "during the run"},
+		{Seq: 3, Member: "m2", Type: "leader.hands-over"},
+		{Seq: 4, Member: "m3", Type: "member.warning", Text: "at the end"},
+	}
+
+	var filter LogFilter
+	var printed []tracking.Line
+	for _, l := range final.Transcript.Lines[1:] {
+		printed = append(printed, filter.Line(&final, l)...)
+	}
+	printed = append(printed, filter.End(&final)...)
+
+	out := fmt.Sprintln(printed) + wideEnding(filter.WithoutPrinted(final))
+	for _, warning := range []string{"before the watch", "during the run", "at the end"} {
+		if strings.Count(out, warning) != 1 {
+			t.Errorf("want %q once:\n%s", warning, out)
+		}
+	}
+}
+
+func TestCutThatTheResultOnlyCountsIsPrinted(t *testing.T) {
+	final := rolledBackAfterHang()
+	final.Run.Cut.Total++
+
+	var filter LogFilter
+	filter.Line(&final, tracking.Line{Member: "app", Type: "member.cut"})
+	filter.Line(&final, tracking.Line{Member: "m9", Type: "member.cut"})
+
+	if printed := filter.End(&final); len(printed) != 1 || printed[0].Member != "m9" {
+		t.Errorf("printed %v, want only the cut on m9", printed)
 	}
 }

@@ -114,7 +114,7 @@ func linePlain(l tracking.Line) string {
 	}
 	switch {
 	case text == "":
-	case word == "failed", word == "cut": // without a colon, the text would read as the verb's object
+	case word == "failed", word == "cut", l.Type == typeDelayed: // else the text would read as the verb's object
 		word += ": " + text
 	default:
 		word += " " + text
