@@ -23,7 +23,7 @@ func TestCheckAsksAboutRestart(t *testing.T) {
 	for _, tc := range tests {
 		disable := func(s *script) {
 			s.Check = &api.CheckReport{Checks: []api.Check{
-				{ID: upgradesEnabledCheck, Member: "m1", Severity: api.Blocker, Result: api.Fail},
+				{ID: "upgrades-enabled", Member: "m1", Severity: api.Blocker, Result: api.Fail},
 			}}
 			s.Begin.Members["m1"]["packaged"] = tc.packaged
 		}

@@ -17,9 +17,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// upgradesEnabledCheck is the ID of the check that fails on a server whose upgrades are disabled.
-const upgradesEnabledCheck = "upgrades-enabled"
-
 func (t *tree) check() *cobra.Command {
 	cmd := leaf("check [FILE]", "Check whether an upgrade would be accepted",
 		`Run the cluster and member checks for FILE, for the staged archive, or for any
@@ -62,7 +59,7 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 // request is about no upgrade in particular, it returns those of "restart --installed" instead.
 func (s *session) checkUpgradeOrRestart(ctx context.Context, c client, opts api.CheckOptions) (api.CheckReport, error) {
 	report, err := c.Check(ctx, opts)
-	if err != nil || describesUpgrade(opts) || !hasFailed(report.Checks, upgradesEnabledCheck) {
+	if err != nil || describesUpgrade(opts) || !hasFailed(report.Checks, situation.CheckUpgradesEnabled) {
 		return report, err
 	}
 

@@ -83,6 +83,10 @@ const (
 	CheckInstalledFile  = "installed-file"  // a member would get through its turn
 )
 
+// CheckUpgradesEnabled is the ID of the check that fails on a server whose upgrades are off. In the preview of a
+// restart, it is not run, and its title says why no upgrade is checked.
+const CheckUpgradesEnabled = "upgrades-enabled"
+
 // Packaged reports whether something else installs the binary of a member.
 func Packaged(s *api.Status) bool {
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Packaged })

@@ -15,9 +15,10 @@ import (
 // CheckText returns the terminal output of the check command. If all is set, it also lists passed checks.
 func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	lines := archiveLines(v, r.Archive)
-	if r.Installed {
-		const subject = "Upgrades are off on this server, so this check is about restart --installed."
-		lines = term.Wrap("", "  ", subject, v.Width)
+	for _, c := range r.Checks {
+		if r.Installed && c.ID == situation.CheckUpgradesEnabled { // says why no upgrade is checked
+			lines = append(lines, term.Wrap("", "  ", term.Clean(c.Title), v.Width)...)
+		}
 	}
 	if len(lines) > 0 {
 		lines = append(lines, "")
