@@ -66,6 +66,12 @@ const CheckNextStart = "next-start"
 // traffic with that of the previous one. No [Check] has this ID.
 const CheckCanary = "canary-analysis"
 
+// These are the IDs of the checks of a restart into the installed files. See [CheckOptions.Installed].
+const (
+	CheckRestartAllowed = "restart-allowed" // the record and the membership allow the restart
+	CheckInstalledFile  = "installed-file"  // a member would get through its turn
+)
+
 // CheckResponseContent is the ID to list among the skipped checks so that canary analysis ignores the bodies and media
 // types of responses. No [Check] has this ID.
 const CheckResponseContent = "response-content"

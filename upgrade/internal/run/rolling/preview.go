@@ -12,7 +12,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // This file previews a restart of all members into their installed files. It has no rules of its own: it calls what
@@ -32,7 +31,7 @@ func (r *Restarter) PreviewCluster(ctx context.Context, v *decide.View, opt api.
 	reports, reportsErr := r.c.Peers.RequireReports(ctx, v)
 
 	cluster := api.Check{
-		ID:       situation.CheckRestartAllowed,
+		ID:       api.CheckRestartAllowed,
 		Severity: api.Blocker,
 		Result:   api.Pass,
 		Title:    "A rolling restart can begin.",
@@ -110,7 +109,7 @@ func checkSkipped(report *api.PeerReport, want *tracking.Restart) error {
 // memberCheck returns the check of the member id. It fails with err, or else passes for a member that runs its file.
 func memberCheck(id string, err error) api.Check {
 	check := api.Check{
-		ID:       situation.CheckInstalledFile,
+		ID:       api.CheckInstalledFile,
 		Member:   id,
 		Severity: api.Blocker,
 		Result:   api.Pass,

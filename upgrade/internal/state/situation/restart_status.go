@@ -77,12 +77,6 @@ func PackageAdvice(member, from string, barred, certain bool) string {
 		" if it is down; then run restart --installed" + flags
 }
 
-// The IDs of the checks that preview a restart into the installed files.
-const (
-	CheckRestartAllowed = "restart-allowed" // the record and the membership allow it
-	CheckInstalledFile  = "installed-file"  // a member would get through its turn
-)
-
 // CheckUpgradesEnabled is the ID of the check that fails on a server whose upgrades are off. In the preview of a
 // restart, it is not run, and its title says why no upgrade is checked.
 const CheckUpgradesEnabled = "upgrades-enabled"

@@ -10,7 +10,6 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -245,7 +244,7 @@ func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
 		return v.Yellow("!"), "would be a warning; skipped at your request"
 	case c.Result == api.Skipped:
 		return v.Yellow("!"), "would block; skipped at your request"
-	case c.ID == situation.CheckRestartAllowed, c.ID == situation.CheckInstalledFile:
+	case c.ID == api.CheckRestartAllowed, c.ID == api.CheckInstalledFile:
 		return v.Failed(), "blocks the restart"
 	case c.Severity == api.Blocker:
 		return v.Failed(), "blocks the upgrade"

@@ -132,7 +132,7 @@ func checkConclusion(v term.View, r api.CheckReport, file string) []string {
 // restartConclusion closes a report that allows a restart into the installed files. It says what each member would do.
 func restartConclusion(v term.View, r api.CheckReport) (lines []string) {
 	files := slices.DeleteFunc(slices.Clone(r.Checks), func(c api.Check) bool {
-		return c.ID != situation.CheckInstalledFile
+		return c.ID != api.CheckInstalledFile
 	})
 	for _, c := range mergeIdentical(files) {
 		text := term.Clean(c.Title)
