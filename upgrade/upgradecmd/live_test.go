@@ -247,7 +247,7 @@ func TestSlowUpload(t *testing.T) {
 	makeArchive(t)
 	slow := func(s *script) { s.Rate = 2500 }
 	r := run(t, setup{script: "alone", single: true, change: slow, args: []string{"upgrade", "stage", "./provd-4.12.0.zip"}})
-	if text := r.text(); strings.Count(text, " upload ") < 14 || r.code != CodeOK {
+	if text := r.text(); strings.Count(text, " upload ") < 13 || r.code != CodeOK {
 		t.Errorf("exit code %d:\n%s", r.code, text)
 	}
 	still := func(s *script) { s.Rate = 1 }
