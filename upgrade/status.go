@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -59,6 +60,10 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	reports := append(slices.Collect(maps.Values(poll.reports)), o.ownSetback())
 	status.RolledBack = decide.RolledBackLate(&view.Run, reports)
 
+	if status.Run != nil {
+		status.Run.Excused = o.releaseExcused(&view.Run, poll.reports)
+	}
+
 	status.Actions = o.offeredActions(&view, &status, poll.duplicated) // they depend on everything above
 
 	if o.isPackaged() {
@@ -74,6 +79,26 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 // ownSetback returns the part of this member's report that shows its last automatic rollback.
 func (o *Orchestrator) ownSetback() PeerReport {
 	return PeerReport{Version: o.started.Identity.Version, Setback: o.bake.Setback()}
+}
+
+// releaseExcused reports whether run has failed through a rollback for which the release is not blamed, and no other
+// member blames it either. answers holds the reports of the other members.
+func (o *Orchestrator) releaseExcused(run *tracking.Run, answers map[string]PeerReport) bool {
+	if run.Status != tracking.Failed || run.Reason != reasons.PutBack {
+		return false
+	}
+	reports := map[string]PeerReport{}
+	maps.Copy(reports, answers)
+	reports[o.self] = o.localReport()
+
+	version := run.Archive.Version
+	excuses := func(r PeerReport) bool { return r.Setback.Excused && r.Setback.Version == version }
+	for _, report := range reports {
+		if slices.Contains(report.Failed, version) && !excuses(report) {
+			return false
+		}
+	}
+	return excuses(reports[run.FailedMember])
 }
 
 // runStatus returns the part of the status that describes the run in v and this server's settings. It lists no members.

@@ -279,6 +279,10 @@ type StatusRun struct {
 	// FailedNextUpgrade is true if FailedMember has rolled this release back because the new binary could not have been
 	// upgraded again (the check "next-upgrade"). A retry has to skip that check.
 	FailedNextUpgrade bool `json:"failed_next_upgrade,omitempty"`
+
+	// Excused is true if FailedMember has rolled this release back, but the previous binary has failed in the same way,
+	// as in an outage of a fleet's database. A retry does not have to skip the check "failed-before".
+	Excused bool `json:"excused,omitempty"`
 }
 
 // StatusBack describes a requested rollback that is waiting for the current upgrade to be cancelled.

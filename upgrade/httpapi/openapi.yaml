@@ -1464,6 +1464,7 @@ components:
         failed_member: { $ref: "#/components/schemas/Text" }
         failed_check: { type: string }
         failed_next_upgrade: { type: boolean, description: The failed member has rolled this release back for the check next-upgrade }
+        excused: { type: boolean, description: The release is not blamed for its rollback and a plain retry is allowed }
         message: { type: string, description: Why it has failed }
         restore_data: { type: boolean }
         cut: { $ref: "#/components/schemas/CutWork" }

@@ -179,6 +179,9 @@ func failureReason(run *api.StatusRun) Reason {
 
 	meaning := ReasonOf(value(run.Reason))
 	switch {
+	case run.Excused:
+		// The release is not marked as failed, so no check has to be skipped.
+		meaning.Then = Retry | NewRelease
 	case failedCheck == "new-program-starts":
 		// The release itself may be broken.
 		meaning.Then |= NewRelease
