@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -68,6 +69,9 @@ func (o *Orchestrator) statusOrStale(ctx context.Context, read func(context.Cont
 
 // refuseFor returns the error that accompanies the stale status of an outage.
 func (o *Orchestrator) refuseFor(found *outage) *Refusal {
+	if o.fleet != nil {
+		return record.NoDatabase(o.self, found.cause)
+	}
 	if !found.noQuorum {
 		return &Refusal{Kind: Unavailable, Reason: reasons.RecordUnavailable, Member: o.self, Err: found.cause,
 			Message: o.self + " cannot reach the record of the upgrade",

@@ -45,7 +45,7 @@ func (c *Client) findLiveServer(ctx context.Context) error {
 	if len(c.servers) == 1 {
 		return nil
 	}
-	if last := c.lastContact.Load(); last != nil && last.server == c.server() && time.Since(last.at) < askNextAfter {
+	if last := c.recentContact(); last != nil && last.server == c.server() {
 		return nil
 	}
 	_, err := c.ask(ctx, request{method: http.MethodGet, path: statusPath, query: statusQuery()})
@@ -244,6 +244,10 @@ func (a *failover) skipSlow(server string, rest []string) {
 	if a.c.silent == nil {
 		return
 	}
+	// Shortly before the caller's deadline, a server gets so little time that even one that keeps responding misses it.
+	if a.hedgeDelay() < askNextAfter && a.c.recentContact() != nil {
+		return
+	}
 	next := ""
 	if i := slices.IndexFunc(rest, func(s string) bool { return !a.pending[s] }); i >= 0 {
 		next = a.c.base(rest[i])
@@ -255,6 +259,14 @@ func (a *failover) skipSlow(server string, rest []string) {
 type contact struct {
 	server string
 	at     time.Time
+}
+
+// recentContact returns the last response if it came within askNextAfter, and otherwise nil.
+func (c *Client) recentContact() *contact {
+	if last := c.lastContact.Load(); last != nil && time.Since(last.at) < askNextAfter {
+		return last
+	}
+	return nil
 }
 
 // server returns the API URL of the preferred server, which is asked first.

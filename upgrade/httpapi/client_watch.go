@@ -236,11 +236,14 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 
 	w.attempt++
 
-	// A lost quorum explains the errors of the other servers, and a trial shows that the server responds. So the watch
-	// keeps these to report at the end of the round.
+	// A lost quorum or database explains the errors of the other servers, and a trial shows that the server responds.
+	// So the watch keeps these to report at the end of the round.
 	var refusal *api.Refusal
-	if errors.As(err, &refusal) && (refusal.Reason == reasons.NoQuorum || refusal.Reason == reasons.OnTrial) {
-		w.roundCause = err
+	if errors.As(err, &refusal) {
+		switch refusal.Reason {
+		case reasons.NoQuorum, reasons.RecordUnavailable, reasons.OnTrial:
+			w.roundCause = err
+		}
 	}
 	if w.servers.next() {
 		return nil // try the next server immediately

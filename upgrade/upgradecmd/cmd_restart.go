@@ -157,8 +157,8 @@ func (s *session) followRestart(ctx context.Context, c client, now *api.Status) 
 
 		case httpapi.EventLost:
 			lostAt = time.Now()
-			if refusal := noQuorum(event.Err); refusal != nil {
-				say("waiting", refusal.Message+"; "+refusal.Remedy)
+			if refusal := cutOffRefusal(event.Err); refusal != nil {
+				say("waiting", withoutCause(refusal, now)+"; "+refusal.Remedy)
 			}
 
 		case httpapi.EventRetry:
@@ -205,7 +205,7 @@ func (s *session) checkRestartOutage(last *api.Status, lostAt time.Time, cause e
 		turn = &tracking.Turn{Member: last.ObservedBy}
 	}
 	refusal := explainRestartOutage(last, turn.Member, cause)
-	say("waiting", refusal.Message+"; "+refusal.Remedy)
+	say("waiting", withoutCause(refusal, last)+"; "+refusal.Remedy)
 
 	if time.Since(lostAt) < cmp.Or(turn.Confirm, 2*time.Minute) {
 		return nil // the member still has time to become healthy
@@ -219,7 +219,7 @@ func (s *session) checkRestartOutage(last *api.Status, lostAt time.Time, cause e
 // explainRestartOutage returns the refusal for a watch that has failed with err during the turn of member. last is the
 // last status that the watch has received.
 func explainRestartOutage(last *api.Status, member string, err error) *api.Refusal {
-	if refusal := noQuorum(err); refusal != nil {
+	if refusal := cutOffRefusal(err); refusal != nil {
 		return refusal
 	}
 

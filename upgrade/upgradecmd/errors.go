@@ -72,7 +72,7 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		lines = append(lines, screen.Row(v, "do", seeServer)...)
 		return append(lines, ifItHangsLine(v))
 	}
-	return term.Wrap(v.Sign(false, "error: "), "  ", term.Clean(err.Error()), v.Width)
+	return term.Wrap(v.Sign(false, "error: "), "  ", term.OneLine(err.Error()), v.Width)
 }
 
 // stoppedLines formats the message of a command that a signal or --timeout has stopped, and that has returned err.
@@ -89,10 +89,19 @@ func (s *session) stoppedLines(ctx context.Context, v term.View, err error) []st
 
 	// If the command was waiting for an unavailable server, show its last failure.
 	if last := asRefusal(err); last != nil && last.Kind == api.Unavailable {
-		lines = append(lines, screen.Row(v, "last", messageOf(last))...)
+		lines = append(lines, screen.Row(v, "last", lastFailureText(last))...)
 		lines = append(lines, screen.Row(v, "do", remedyText(last))...)
 	}
 	return lines
+}
+
+// lastFailureText describes the refusal for whose end a command was waiting when it was stopped.
+func lastFailureText(last *api.Refusal) string {
+	text := term.OneLine(messageOf(last))
+	if cutOffRefusal(last) != nil {
+		text += " (" + last.Reason + ")"
+	}
+	return text
 }
 
 // advisedRefusalLines formats a refusal, followed by the commands to run next. advice may be nil.
@@ -189,6 +198,9 @@ func refusalHeadline(v term.View, code int, refusal *api.Refusal, state string) 
 		word = "denied"
 	case CodeUnknown:
 		word = "no answer"
+		if cutOffRefusal(refusal) != nil { // the refusal is the server's answer
+			word = "unavailable"
+		}
 	}
 
 	headline := strings.TrimSuffix(screen.ServerText(v, messageOf(refusal)), ".")

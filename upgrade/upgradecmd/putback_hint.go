@@ -27,8 +27,14 @@ func (s *session) beginRollback(ctx context.Context, args []string, usage string
 		return c, before, nil
 	}
 	unanswered := isConnection(err) || ctx.Err() != nil
-	if !unanswered {
+	if !unanswered || recordUnavailable(err) { // a local rollback does not bring a database back
 		return c, before, err
+	}
+	if refusal := cutOffRefusal(err); refusal != nil { // this server responds, but the release may have stopped others
+		next := "a rollback needs a quorum; if a member crashes or hangs, roll back on its machine:  " +
+			s.tree.putBackLine("")
+		s.onInterrupt("The cluster has no quorum.", next)
+		return c, before, &advised{Refusal: refusal, next: next}
 	}
 
 	// No server has answered. Suggest put-back, even if the operator has interrupted the wait.

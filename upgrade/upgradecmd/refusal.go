@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -36,7 +37,7 @@ func loginError(err error) error {
 // toRefusal converts any error of a command to a refusal, so that JSON output always has a kind, a reason and a remedy.
 func (s *session) toRefusal(ctx context.Context, err error) *api.Refusal {
 	if ctx.Err() != nil {
-		return s.stoppedRefusal(ctx)
+		return s.stoppedRefusal(ctx, err)
 	}
 
 	if refusal := asRefusal(err); refusal != nil {
@@ -89,8 +90,8 @@ func (s *session) toRefusal(ctx context.Context, err error) *api.Refusal {
 }
 
 // stoppedRefusal returns the refusal for a command that a signal or --timeout has stopped, including the current
-// interrupt message.
-func (s *session) stoppedRefusal(ctx context.Context) *api.Refusal {
+// interrupt message. err is what the command has returned.
+func (s *session) stoppedRefusal(ctx context.Context, err error) *api.Refusal {
 	refusal := &api.Refusal{Kind: kindStopped, Reason: reasons.Interrupted, Message: stoppedText(ctx)}
 	switch codeOfStop(ctx) {
 	case CodeTerminate:
@@ -107,6 +108,10 @@ func (s *session) stoppedRefusal(ctx context.Context) *api.Refusal {
 	}
 	if len(s.interruptLines) > 1 {
 		refusal.Remedy = s.interruptLines[1]
+	}
+	if last := cutOffRefusal(err); last != nil {
+		refusal.Message += " Last answer: " + lastFailureText(last) + "."
+		refusal.Remedy = cmp.Or(refusal.Remedy, last.Remedy)
 	}
 	if refusal.Remedy == "" {
 		refusal.Remedy = "repeat the command"

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -31,11 +32,14 @@ func (s *session) showsStale() bool {
 func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 	began := time.Now()
 	patience := c.s.patience(stalePatience)
-	reported := false
+	var outage error // the refusal that came with the last stale status
 	for {
 		// The client returns a stale status together with a refusal that gives the cause.
 		status, err := c.client.Status(ctx)
 		refusal := asRefusal(err)
+		if err != nil && ctx.Err() != nil && outage != nil { // the command was stopped during a repeated request
+			return api.Status{}, fmt.Errorf("%w; given up: %w", outage, context.Cause(ctx))
+		}
 		if !status.Stale || refusal == nil {
 			return status, err
 		}
@@ -48,11 +52,11 @@ func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 			return api.Status{}, err
 		}
 
-		if !reported {
-			text := term.Clean(refusal.Message) + "; waiting up to " + term.LimitText(patience) + "\n"
+		if outage == nil {
+			text := term.Clean(withoutCause(refusal, &status)) + "; waiting up to " + term.LimitText(patience) + "\n"
 			c.s.reporter.Aside(func() { _, _ = io.WriteString(c.s.err, text) })
-			reported = true
 		}
+		outage = err
 		if cause := wait.For(ctx, staleRetry); cause != nil {
 			return api.Status{}, fmt.Errorf("%w; given up: %w", err, cause)
 		}
@@ -62,15 +66,34 @@ func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 // whyStale explains in one line why status is stale.
 func whyStale(status *api.Status) string {
 	if situation.CutOff(status) {
-		return term.Clean(status.Waiting.Message)
+		return term.OneLine(status.Waiting.Message)
 	}
 	return "the cluster did not respond; " + term.Clean(status.ObservedBy) + " has only its copy from " +
 		term.Stamp(status.ObservedAt)
 }
 
-// noQuorum returns the refusal in err if it reports a lost quorum, and otherwise nil.
-func noQuorum(err error) *api.Refusal {
-	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.NoQuorum {
+// withoutCause returns the message of refusal without the error of the store, which is too long to be printed twice.
+// status is one that the server has sent.
+func withoutCause(refusal *api.Refusal, status *api.Status) string {
+	if refusal.Reason != reasons.RecordUnavailable {
+		return refusal.Message
+	}
+	member := cmp.Or(refusal.Member, status.ObservedBy)
+	if status.Fleet != nil {
+		return member + " cannot reach the database"
+	}
+	return member + " cannot reach the record of the upgrade"
+}
+
+// recordUnavailable reports whether err is the answer of a server that cannot reach its database or record.
+func recordUnavailable(err error) bool {
+	refusal := asRefusal(err)
+	return refusal != nil && refusal.Reason == reasons.RecordUnavailable
+}
+
+// cutOffRefusal returns the refusal in err if it reports a lost quorum, database or record, and otherwise nil.
+func cutOffRefusal(err error) *api.Refusal {
+	if refusal := asRefusal(err); refusal != nil && (refusal.Reason == reasons.NoQuorum || recordUnavailable(err)) {
 		return refusal
 	}
 	return nil

@@ -154,14 +154,28 @@ func (w *watch) advanceRequest(ctx context.Context, event httpapi.Event, status 
 func (w *watch) explainError(ctx context.Context, err error) error {
 	var refusal *api.Refusal
 	switch {
+	case ctx.Err() != nil && w.outage != nil && recordUnavailable(w.outage.Err):
+		return fmt.Errorf("%w; given up: %w", w.outageRefusal(w.outage.Err), context.Cause(ctx))
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
+	case w.outage != nil && recordUnavailable(err):
+		return w.outageRefusal(err)
 	case errors.As(err, &refusal) && refusal.Reason == httpapi.ReasonRunReplaced:
 		return nil
 	case w.outage != nil && isConnection(err):
 		return w.unknown(err)
 	}
 	return err
+}
+
+// outageRefusal returns the refusal in err, with which a server has reported an unavailable record. It omits the cause
+// if the progress has shown it.
+func (w *watch) outageRefusal(err error) *api.Refusal {
+	refusal := *asRefusal(err)
+	if w.outage.NoDatabase && !w.s.json {
+		refusal.Message = withoutCause(&refusal, &w.last)
+	}
+	return &refusal
 }
 
 // show passes one event to the progress reporter. status is the latest one, which arrived at the time heard.
@@ -259,6 +273,7 @@ func (w *watch) showRetry(event httpapi.Event) {
 	w.outage.Tries = event.Attempt
 	w.outage.Next = event.Next
 	w.outage.Err = event.Err
+	w.outage.NoDatabase = w.outage.NoDatabase || w.lacksDatabase(event.Err)
 	w.s.reporter.Lost(*w.outage)
 }
 
@@ -273,8 +288,13 @@ func (w *watch) newOutage(err error) *screen.Outage {
 		Since:   time.Now(),
 		Err:     err,
 		Targets: w.targets(),
+
+		NoDatabase: w.lacksDatabase(err),
 	}
 }
+
+// lacksDatabase reports whether err is the answer of a fleet's member that cannot reach the database.
+func (w *watch) lacksDatabase(err error) bool { return w.last.Fleet != nil && recordUnavailable(err) }
 
 // endOutage clears w.outage, and returns its final description. status has arrived with the event back.
 func (w *watch) endOutage(back httpapi.Event, status *api.Status, brief bool) screen.Outage {

@@ -74,7 +74,15 @@ func Unavailable(err error) error {
 		return no
 	}
 	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.RecordUnavailable, Err: err,
-		Message: "the record of the upgrade cannot be reached or written", Remedy: "look at the log of this member"}
+		Message: "the record of the upgrade cannot be reached or written",
+		Remedy:  "check the log of this member, and its connection to the database or the cluster"}
+}
+
+// NoDatabase returns the refusal of a fleet's member whose database has failed with err.
+func NoDatabase(member string, err error) *api.Refusal {
+	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.RecordUnavailable, Member: member, Err: err,
+		Message: member + " cannot reach the database",
+		Remedy:  "check that the database is running, and that " + member + " can connect to it"}
 }
 
 // Run reads the run. The error is a refusal.
@@ -113,7 +121,10 @@ func (r *Record) Wait(ctx context.Context, since tracking.Revision) (tracking.Re
 		return "", no
 	}
 	if err != nil && ctx.Err() == nil && r.c.Fleet != nil { // an outage of its database is no fault of the server
-		return "", Unavailable(err)
+		if errors.As(err, new(*api.Refusal)) {
+			return "", err
+		}
+		return "", NoDatabase(r.c.Self, err)
 	}
 	return now, err
 }

@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -64,6 +65,17 @@ func memberBinaryPath(s *api.Status, id string) string {
 		}
 	}
 	return serverPath
+}
+
+// hangAdvice returns the [SilentLines] for the outage o, unless a server responds that it cannot reach the record. In a
+// fleet, that also explains a later silence, because a member that restarts waits for the database.
+func hangAdvice(v term.View, last *api.Status, o Outage) []string {
+	var refusal *api.Refusal
+	responds := errors.As(o.Err, &refusal) && refusal.Reason == reasons.RecordUnavailable
+	if responds || o.NoDatabase {
+		return nil
+	}
+	return SilentLines(v, last, time.Since(o.Since))
 }
 
 // SilentLines explains how to roll back a server that has been unresponsive for the duration silent, and may hang on a

@@ -26,12 +26,12 @@ const (
 // shortID shortens a long ID in the middle, because the names of machines and pods can differ at either end.
 func shortID(id string) string { return term.CutMiddle(id, idWidth) }
 
-// ServerText escapes a message from the server, and shortens it on an abridged screen.
+// ServerText escapes a message from the server, joins its lines, and shortens it on an abridged screen.
 func ServerText(v term.View, text string) string {
 	if v.Brief && (!v.Plain || len(text) > pipedWidth) {
-		return term.CutMiddle(term.Clean(text), textWidth)
+		return term.CutMiddle(term.OneLine(text), textWidth)
 	}
-	return term.Clean(text)
+	return term.OneLine(text)
 }
 
 // fitting returns how many of parts fit in width columns, with gap columns between them. It is at least one, unless

@@ -23,6 +23,8 @@ type Outage struct {
 	Err     error
 	Targets string // the servers being tried
 
+	NoDatabase bool // a member of a fleet has answered during this outage that it cannot reach the database
+
 	// These fields are set once a server responds again.
 	Through string
 	Took    time.Duration
@@ -33,7 +35,7 @@ type Outage struct {
 // outageLines returns the live display for an unplanned loss of contact with all members.
 func outageLines(v term.View, o Outage) []string {
 	lines := []string{""}
-	if text := noQuorumText(o); text != "" {
+	if text := cutOffOutageText(o); text != "" {
 		lines = append(lines, term.Wrap("Since "+v.Clock(o.Since)+", ", "  ", text+".", v.Width)...)
 	} else {
 		where := "cluster"
@@ -99,5 +101,5 @@ func causeText(err error) string {
 			return term.Clean(to.Host + ": " + call.Err.Error())
 		}
 	}
-	return term.Clean(err.Error())
+	return term.OneLine(err.Error())
 }

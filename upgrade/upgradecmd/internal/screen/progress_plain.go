@@ -32,9 +32,9 @@ type plainReporter struct {
 	started      bool // this command has already reported the start of the run
 	held         bool // canary analysis has paused the run, and the output says so
 
-	view     func(server time.Duration) term.View
-	silence  time.Time // start of the outage for which the put-back command was shown
-	noQuorum time.Time // the start of the outage whose lost quorum was reported
+	view    func(server time.Duration) term.View
+	silence time.Time // start of the outage for which the put-back command was shown
+	cutOff  time.Time // the start of the outage whose lost quorum or database was reported
 
 	stop    chan struct{}
 	stopped sync.WaitGroup
@@ -244,10 +244,10 @@ func (r *plainReporter) Lost(o Outage) {
 	r.adviseOncePerOutage(o)
 
 	switch {
-	case noQuorumText(o) != "" && r.noQuorum != o.Since:
-		// A lost quorum is also reported once per outage: r.noQuorum is the start time of the last one reported.
-		r.noQuorum = o.Since
-		r.say("connection lost: " + noQuorumText(o))
+	case cutOffOutageText(o) != "" && r.cutOff != o.Since:
+		// A lost quorum or database is also reported once per outage.
+		r.cutOff = o.Since
+		r.say("connection lost: " + cutOffOutageText(o))
 	case o.Tries > 0:
 		r.what = "trying " + o.Targets // a retry only changes the heartbeat line
 	case o.Planned && o.Single:
@@ -260,7 +260,7 @@ func (r *plainReporter) Lost(o Outage) {
 // adviseOncePerOutage prints how to roll back locally if a restart is overdue, unless the outage o has already got that
 // advice. The caller holds r.mu.
 func (r *plainReporter) adviseOncePerOutage(o Outage) {
-	advice := SilentLines(r.view(r.ahead), &r.latest, time.Since(o.Since))
+	advice := hangAdvice(r.view(r.ahead), &r.latest, o)
 	if advice != nil && r.silence != o.Since {
 		r.silence = o.Since // identifies the outage
 		r.say(strings.Join(advice, ""))

@@ -366,7 +366,7 @@ func (r *ttyReporter) Lost(o Outage) {
 	v := r.outv(r.ahead)
 	r.adviseOncePerOutage(v, o)
 
-	if !o.Planned {
+	if !o.Planned || o.NoDatabase {
 		r.show(func(v term.View) []string { return outageLines(v, o) })
 		return
 	}
@@ -383,7 +383,7 @@ func (r *ttyReporter) Lost(o Outage) {
 // adviseOncePerOutage prints how to roll back locally if a restart is overdue, unless the outage o has already got that
 // advice. The caller holds r.mu.
 func (r *ttyReporter) adviseOncePerOutage(v term.View, o Outage) {
-	advice := SilentLines(v, &r.latest, time.Since(o.Since))
+	advice := hangAdvice(v, &r.latest, o)
 	if advice != nil && r.silence != o.Since {
 		r.silence = o.Since     // identifies the outage
 		r.printAbove(advice...) // the live region would cut the command to the width of the terminal

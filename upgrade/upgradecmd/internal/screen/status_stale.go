@@ -43,11 +43,16 @@ func contactText(m *api.StatusMember) string {
 	return "not responding"
 }
 
-// noQuorumText returns the message for a watch whose outage o is a lost quorum, and otherwise "".
-func noQuorumText(o Outage) string {
+// cutOffOutageText returns the message for a watch whose outage o is a lost quorum or database, and otherwise "".
+func cutOffOutageText(o Outage) string {
 	var refusal *api.Refusal
-	if !errors.As(o.Err, &refusal) || refusal.Reason != reasons.NoQuorum {
+	switch {
+	case !errors.As(o.Err, &refusal):
 		return ""
+	case refusal.Reason == reasons.NoQuorum:
+		return term.Clean(refusal.Message) + "; the " + o.Run + " waits until you " + term.Clean(refusal.Remedy)
+	case refusal.Reason == reasons.RecordUnavailable && o.NoDatabase:
+		return term.OneLine(refusal.Message) + "; the " + o.Run + " waits: " + term.Clean(refusal.Remedy)
 	}
-	return term.Clean(refusal.Message) + "; the " + o.Run + " waits until you " + term.Clean(refusal.Remedy)
+	return ""
 }

@@ -46,6 +46,31 @@ func Clean(s string) string {
 	return b.String()
 }
 
+// OneLine is like Clean, but first joins the lines of a message, such as the error of a database driver. It drops their
+// indentation, and lines that repeat the previous one.
+func OneLine(message string) string {
+	if !strings.Contains(message, "\n") {
+		return Clean(message)
+	}
+
+	var joined strings.Builder
+	previous := ""
+	for line := range strings.Lines(message) {
+		line = strings.Trim(line, " \t\r\n")
+		switch {
+		case line == "", line == previous:
+			continue
+		case strings.HasSuffix(previous, ":"):
+			joined.WriteString(" ")
+		case previous != "":
+			joined.WriteString("; ")
+		}
+		joined.WriteString(line)
+		previous = line
+	}
+	return Clean(joined.String())
+}
+
 // Quote returns the untrusted text s, escaped and in double quotes.
 func Quote(s string) string { return `"` + strings.ReplaceAll(Clean(s), `"`, `\"`) + `"` }
 
