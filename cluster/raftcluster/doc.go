@@ -11,12 +11,27 @@
 // With your own stream layer, or without those servers, use their parts: [Share], [Wrap] and [Join].
 // examples/raftkv is a complete server, and docs/guides/cluster.md explains it.
 //
+// # Rules for your server
+//
+//   - Call NewTransport before you open any store.
+//   - Keep the log, the stable store and snapshots on disk, because each upgrade restarts every member. NewRaft makes
+//     the server refuse restarts with raft's in-memory stores.
+//   - Leave ProtocolVersion at its default of 3. Lower versions cannot transfer leadership, and the step from 2 to 3
+//     changes the IDs of servers.
+//   - If you change a format, add support for reading it one release before you write it. While two releases run side
+//     by side, each may receive the other's snapshots and entries. This applies to snapshot formats, kinds of entries,
+//     MsgpackUseNewTimeFormat and the kind of log store. If your Apply meets an unknown entry, it must neither panic
+//     nor skip it. docs/guides/cluster.md has a recipe for a new kind of entry.
+//   - If you remove dead servers automatically (as autopilot does), wait longer than upgrade.Config.MemberTimeout. If a
+//     member is removed during its turn, the run fails.
+//
 // # Common questions
 //
 //   - Is anything written before the first upgrade? No. The log and snapshots stay byte for byte the same, so members
 //     without this package can still read them. Once a release is staged, all members need this package.
 //   - What if my snapshots are files, or not written as a stream? Use [WrapEntries] instead of Wrap, and store the
-//     result of [Machine.Snapshot] in your snapshot, for example in a table.
+//     result of [Machine.Snapshot] in your snapshot, for example in a table. The same goes for
+//     NoSnapshotRestoreOnStart.
 //   - What if my members use plain TCP? Name no TLS files, and let only members reach the port. Anyone who can connect
 //     can write the record and download the staged archive, as well as write the raft log.
 //   - Can requests between members use a separate port, or my own stream layer? Yes. [Share] splits any
@@ -29,11 +44,12 @@
 //     checksum if your state machine is a [Checksummer]. Snapshots are refused until the release has run on all
 //     members, so that a rollback repairs the state. See docs/reference/cluster-trials.md, and the checklist in
 //     docs/guides/cluster.md.
-//   - Do I need Applied and Call? Not with Join. They are for [New], below.
+//   - Does a restarted member need a snapshot? Only if more than TrailingLogs entries were written meanwhile.
 //
 // # Manual wiring
 //
-// You can also build the parts yourself, as the package example shows.
+// Without NewTransport, you can build the parts yourself, as the package example shows. If you open a store before
+// raft's port, set a lock timeout (BoltOptions.Timeout), or a second process hangs silently.
 //
 //   - A [Member] is the cluster.Membership. It uses your *raft.Raft, and does not start a second one. It can be used
 //     without a Store.
@@ -49,26 +65,6 @@
 //     does not replace upgrade.Config.PeerClient.
 //   - [Config.URL] is called for every member whenever the members are listed, and must not block.
 //   - A Store needs its own kind of log entry, and a place in your snapshots.
-//
-// # Rules for your server
-//
-// Upgrades depend on raft settings and habits that only the application controls:
-//
-//   - Set ProtocolVersion to 3, and never change it. Lower versions cannot transfer leadership, and the step from 2 to
-//     3 changes the IDs of servers.
-//   - Keep the log, the stable store and snapshots on disk. Each upgrade restarts every member, so an InmemStore or a
-//     DiscardSnapshotStore would lose the record. For NoSnapshotRestoreOnStart, see [Machine].
-//   - Add support for reading a new format one release before you write it. While two releases run side by side, each
-//     may receive the other's snapshots and entries. This applies to snapshot formats, kinds of entries,
-//     MsgpackUseNewTimeFormat and the kind of log store. If your Apply meets an unknown entry, it must neither panic
-//     nor skip it. docs/guides/cluster.md has a recipe for a new kind of entry.
-//   - Set TrailingLogs above the number of entries that are written while one member restarts. Otherwise that member
-//     needs a snapshot to catch up.
-//   - Call BootstrapCluster only if HasExistingState returns false.
-//   - Open the store with a lock timeout (BoltOptions.Timeout). Without one, a new process hangs silently while its
-//     predecessor is still running.
-//   - Do not remove dead servers automatically (as autopilot does) sooner than upgrade.Config.MemberTimeout. If a
-//     member is removed during its turn, the run fails.
 //
 // # Implementation
 //

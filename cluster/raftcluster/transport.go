@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/internal/backend"
+	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
 // The defaults of TransportConfig.Network.
@@ -33,8 +34,8 @@ type TransportConfig struct {
 	// Any certificate from the CA is admitted, so use that CA for nothing else. The certificate must allow server and
 	// client authentication, and name the host of this member's address in raft's configuration.
 	//
-	// The files are read at startup, and checked before every upgrade and restart. A file that cannot be loaded also
-	// refuses a rollback, because no binary would start. A certificate that is merely invalid does not.
+	// The files are read at startup, and checked before every upgrade, restart and drain. A file that cannot be loaded
+	// also refuses a rollback, because no binary would start. A certificate that is merely invalid does not.
 	CAFile, CertFile, KeyFile string
 
 	// URL is optional, and looks up the address at which remote operators reach a member. See [JoinConfig.URL].
@@ -62,8 +63,9 @@ type Transport struct {
 // NewTransport opens this member's raft port, in place of raft.NewTCPTransport. bind is the address to listen on, and
 // advertise is the address that other members dial, or nil if that is the same.
 //
-// It calls the Boot method of c.Server if necessary, so call it before you open any store, or call Boot first. The
-// error wraps [fs.ErrInvalid] if only some of the TLS files are named. Members with and without TLS cannot communicate.
+// It calls the Boot method of c.Server if necessary, so call it before you open any store. A second process of this
+// member then also fails here, instead of waiting for the lock of a store. The error wraps [fs.ErrInvalid] if only some
+// of the TLS files are named. Members with and without TLS cannot communicate.
 func NewTransport(bind string, advertise net.Addr, c TransportConfig) (*Transport, error) {
 	t := &Transport{config: c}
 
@@ -111,6 +113,9 @@ func NewTransport(bind string, advertise net.Addr, c TransportConfig) (*Transpor
 // The Server gets defaults for Upgrade.Cluster, Tracking and PeerClient. Before a restart, it shuts raft down and then
 // calls your Upgrade.Stop, which may close the stores. Under package daemon, that shutdown is a stop function, as if
 // NewRaft had called OnStop.
+//
+// With one of raft's in-memory stores or a DiscardSnapshotStore, the Server serves, but refuses upgrades, restarts and
+// drains, which would erase its data.
 func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.StableStore,
 	snapshots raft.SnapshotStore) (*raft.Raft, error) {
 	if t.node != nil {
@@ -147,22 +152,29 @@ func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStor
 		t.log.Warn("raft runs without upgrades, because TransportConfig.Server is nil")
 		return r, nil
 	}
-	t.fillSlot(r, config.LocalID)
+	t.fillSlot(r, config.LocalID, checkDurable(logs, stable, snapshots))
 	return r, nil
 }
 
-// fillSlot hands the backends of r, whose own ID is local, to the Server.
-func (t *Transport) fillSlot(r *raft.Raft, local raft.ServerID) {
+// fillSlot hands the backends of r, whose own ID is local, to the Server. storesErr is the result of checkDurable.
+func (t *Transport) fillSlot(r *raft.Raft, local raft.ServerID, storesErr error) {
 	t.slot.Cluster = t.node.Cluster
 	t.slot.Tracking = t.node.Tracking
 	t.slot.PeerClient = t.node.PeerClient
 	t.slot.OnStop(func(context.Context) error { return r.Shutdown().Error() })
 
-	if t.certs != nil {
-		t.slot.Reread = func() error {
-			servers := r.GetConfiguration().Configuration().Servers
-			return t.certs.check(t.dialedHost(servers, local), len(servers) > 1)
+	t.slot.Reread = func() error {
+		if t.certs == nil {
+			return storesErr
 		}
+		servers := r.GetConfiguration().Configuration().Servers
+		filesErr := t.certs.check(t.dialedHost(servers, local), len(servers) > 1)
+
+		// Report the worst: a member that would not start, then one that would lose its data.
+		if errors.Is(filesErr, mtls.ErrRejected) {
+			return cmp.Or(storesErr, filesErr)
+		}
+		return cmp.Or(filesErr, storesErr)
 	}
 }
 

@@ -3,10 +3,10 @@ package raftcluster
 import (
 	"crypto/tls"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
@@ -32,9 +32,8 @@ func loadCertificates(c *TransportConfig) (*certificates, error) {
 		return nil, nil
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("raftcluster: TLS between members has no %s: "+
-			"name all three of CA, certificate and key, or none for plain TCP: %w",
-			strings.Join(missing, " and no "), fs.ErrInvalid)
+		return nil, certfile.Invalidf("raftcluster: TLS between members has no %s: "+
+			"name all three of CA, certificate and key, or none for plain TCP", strings.Join(missing, " and no "))
 	}
 
 	// Load the names as they were given, so that a key that was pasted in place of a name is recognized.

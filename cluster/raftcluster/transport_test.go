@@ -73,9 +73,9 @@ func startRaft(t *testing.T, transport *raftcluster.Transport, id raft.ServerID,
 	config := raft.DefaultConfig()
 	config.LocalID = id
 	config.LogOutput = io.Discard
-	logs := raft.NewInmemStore()
+	logs := durableStore{raft.NewInmemStore()}
 
-	r, err := transport.NewRaft(config, fsm, logs, logs, raft.NewInmemSnapshotStore())
+	r, err := transport.NewRaft(config, fsm, logs, logs, durableSnapshots{raft.NewInmemSnapshotStore()})
 	noError(t, err)
 	t.Cleanup(func() { r.Shutdown().Error() })
 	noError(t, r.BootstrapCluster(raft.Configuration{Servers: servers}).Error())

@@ -4,11 +4,15 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 )
+
+// ErrVolatile is wrapped by the error of Slot.Reread if the backend keeps its state only in memory.
+var ErrVolatile = errors.New("a restart would erase this member's data and its record of upgrades")
 
 // A Server is a *httpserver.Server or a *daemon.Server.
 type Server interface {
@@ -26,5 +30,5 @@ type Slot struct {
 	Cluster    cluster.Membership
 	Tracking   tracking.Store
 	PeerClient *http.Client
-	Reread     func() error // checks the files that the backend's next start reads; may be nil
+	Reread     func() error // checks the files and stores that the backend's next start reads; may be nil
 }

@@ -12,7 +12,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"strings"
 
@@ -32,7 +31,7 @@ func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("%s with the key %s: %w", certFile, keyFile, err)
+		return tls.Certificate{}, &pairError{certFile: certFile, keyFile: keyFile, cause: err}
 	}
 	return pair, nil
 }
@@ -45,7 +44,7 @@ func Pool(file string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("the certificate in %s is damaged: %w", file, fs.ErrInvalid)
+		return nil, Invalidf("the certificate in %s is damaged", file)
 	}
 	return pool, nil
 }
@@ -75,7 +74,7 @@ func readCertificates(file string) ([]byte, error) {
 			return text, nil
 		}
 	}
-	return nil, fmt.Errorf("there is no certificate in %s%s: %w", file, describeContent(text), fs.ErrInvalid)
+	return nil, Invalidf("there is no certificate in %s%s", file, describeContent(text))
 }
 
 // pemBlocks returns all PEM blocks in text.
@@ -118,14 +117,15 @@ func readPrivateKey(file string) ([]byte, error) {
 	for _, block := range pemBlocks(text) {
 		encrypted := block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != ""
 		if encrypted {
-			return nil, fmt.Errorf("the private key in %s has a password, which a server cannot prompt for; "+
-				"to remove it:  openssl pkey -in %[1]s -out plain.pem: %w", file, errors.ErrUnsupported)
+			message := fmt.Sprintf("the private key in %s has a password, which a server cannot prompt for; "+
+				"to remove it:  openssl pkey -in %[1]s -out plain.pem", file)
+			return nil, &explainedError{message: message, sentinel: errors.ErrUnsupported}
 		}
 		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
 			return text, nil
 		}
 	}
-	return nil, fmt.Errorf("there is no private key in %s%s: %w", file, describeContent(text), fs.ErrInvalid)
+	return nil, Invalidf("there is no private key in %s%s", file, describeContent(text))
 }
 
 // isDERKey reports whether b is a private key in DER.

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/http"
 	"os"
@@ -116,7 +115,7 @@ func (t *Transport) loadPool() (*x509.CertPool, error) {
 		pool = t.ExtraCAs.Clone()
 	}
 	if !pool.AppendCertsFromPEM(certs) {
-		return nil, fmt.Errorf("the certificate in %s is damaged: %w", t.File, fs.ErrInvalid)
+		return nil, Invalidf("the certificate in %s is damaged", t.File)
 	}
 	return pool, nil
 }

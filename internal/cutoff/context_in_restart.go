@@ -14,3 +14,14 @@ func RestartID(ctx context.Context) string {
 	id, _ := ctx.Value(restartKey{}).(string)
 	return id
 }
+
+type rebootKey struct{}
+
+// Reboot marks ctx as belonging to the checks of a member that is drained. Something other than its restart method will
+// start it again, so only the needs of that start count.
+func Reboot(ctx context.Context) context.Context {
+	return context.WithValue(ctx, rebootKey{}, true)
+}
+
+// BeforeReboot reports whether ctx was marked by [Reboot].
+func BeforeReboot(ctx context.Context) bool { return ctx.Value(rebootKey{}) != nil }

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
-	"io/fs"
 	"slices"
+
+	"github.com/leaderlast/leaderlast/internal/certfile"
 )
 
 // Config returns a copy of c that admits only clients with a certificate from c.ClientCAs or, without ClientCAs, from
@@ -15,10 +15,10 @@ import (
 func Config(c *tls.Config) (*tls.Config, error) {
 	switch {
 	case c == nil || c.RootCAs == nil: // Go would fall back to the system's CAs, which also sign for non-members
-		return nil, fmt.Errorf("set RootCAs to the CA of the members: %w", fs.ErrInvalid)
+		return nil, certfile.Invalidf("set RootCAs to the CA of the members")
 	case len(c.Certificates) == 0 && (c.GetCertificate == nil || c.GetClientCertificate == nil):
-		return nil, fmt.Errorf("set Certificates to this member's certificate, "+
-			"or both GetCertificate and GetClientCertificate: %w", fs.ErrInvalid)
+		return nil, certfile.Invalidf("set Certificates to this member's certificate, " +
+			"or both GetCertificate and GetClientCertificate")
 	}
 
 	members := cmp.Or(c.ClientCAs, c.RootCAs)

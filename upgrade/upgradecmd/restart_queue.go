@@ -161,8 +161,17 @@ func hasTouchedNoMember(restart *tracking.Restart) bool {
 func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status) error {
 	name := term.Clean(situation.RestartName(now.RollingRestart))
 	s.done("waiting", "for the "+name+"; this command continues only if that finishes", nil)
-	kind := situation.RestartKind(now.RollingRestart)
-	s.onInterrupt("This command has changed nothing. Repeat it after the other " + kind + ".")
+	awaited := "other restart"
+	var howItEnds []string
+	if member := term.Clean(situation.DrainedMember(now.RollingRestart)); member != "" {
+		awaited = "drain of " + member
+		howItEnds = []string{
+			"That drain ends when " + member + " has restarted and is healthy.",
+			"If its reboot is called off:  " + s.tree.hint(s.cmd, "cancel"),
+		}
+	}
+	repeat := "This command has changed nothing. Repeat it after the " + awaited + "."
+	s.onInterrupt(append([]string{repeat}, howItEnds...)...)
 
 	err := s.followRestart(ctx, c, now)
 	// A restart that is cancelled during its last member's turn still finishes, but does not count as a success here.
@@ -170,13 +179,13 @@ func (s *session) waitForRestart(ctx context.Context, c client, now *api.Status)
 		err = &ExitError{Code: CodeCancelled, Err: &api.Refusal{
 			Kind:    api.Conflict,
 			Reason:  reasons.Cancelled,
-			Message: "the other restart was cancelled",
+			Message: "the " + awaited + " was cancelled",
 			Remedy:  "repeat this command if it is still wanted",
 		}}
 	}
 
 	if err != nil && ctx.Err() == nil {
-		s.warn("this command has changed nothing, because the other " + kind + " has failed, or met a cancellation or " +
+		s.warn("this command has changed nothing, because the " + awaited + " has failed, or met a cancellation or " +
 			"rollback; repeat it if it is still wanted")
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/backend"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/mtls"
@@ -68,17 +69,19 @@ type startupCheck struct {
 // run implements restart.Method.Check for the binary at path.
 func (s *startupCheck) run(ctx context.Context, path string) error {
 	filesErr := s.rereadFiles(ctx, path)
-	if filesErr != nil && !errors.Is(filesErr, mtls.ErrRejected) {
+	startsAnyway := errors.Is(filesErr, mtls.ErrRejected) || errors.Is(filesErr, backend.ErrVolatile)
+	if filesErr != nil && !startsAnyway {
 		return unstartable{fmt.Errorf("the next start would fail: %w", filesErr)}
 	}
 
-	if s.method.Check != nil {
+	if s.method.Check != nil && !cutoff.BeforeReboot(ctx) {
 		if err := s.method.Check(ctx, path); err != nil {
 			return err
 		}
 	}
 
-	// An invalid certificate does not block a rollback, so it comes last, where it cannot hide a failure that does.
+	// An invalid certificate and stores in memory do not block a rollback, so they come last, where they cannot hide a
+	// failure that does.
 	if filesErr != nil {
 		return unstartable{filesErr}
 	}
@@ -102,7 +105,7 @@ func (s *startupCheck) rereadFiles(ctx context.Context, path string) error {
 	// The next start may do without the library's files above, but never without those of the application. An error
 	// here is harmless only if it is a lack of permission that the next start will not have.
 	for _, read := range s.appReads {
-		if err := read(); err != nil && !s.regainsPermission(err) {
+		if err := read(); err != nil && !s.regainsPermission(ctx, err) {
 			return err
 		}
 	}
@@ -130,7 +133,7 @@ func (s *startupCheck) rereadKeys(ctx context.Context, path string) error {
 // stopsNextStart reports whether err, the result of accessing one of the library's own files, would stop the next start
 // of the binary at path. An error does, unless that start regains the permission for the file, or can do without it.
 func (s *startupCheck) stopsNextStart(ctx context.Context, path string, err error) bool {
-	return err != nil && !s.regainsPermission(err) && !s.dispensable(ctx, path, err)
+	return err != nil && !s.regainsPermission(ctx, err) && !s.dispensable(ctx, path, err)
 }
 
 // toleratesMissingKey reports whether the next start of the binary at path succeeds although a key file was removed,
@@ -146,9 +149,9 @@ func (s *startupCheck) toleratesMissingKey(ctx context.Context, path string, key
 }
 
 // regainsPermission reports whether err is a lack of permission that the next start will not have. A supervisor starts
-// the next binary with any privileges that this process has dropped.
-func (s *startupCheck) regainsPermission(err error) bool {
-	startedBySupervisor := !s.method.InPlace && !s.method.Overlaps
+// the next binary with any privileges that this process has dropped, and so does a reboot.
+func (s *startupCheck) regainsPermission(ctx context.Context, err error) bool {
+	startedBySupervisor := cutoff.BeforeReboot(ctx) || (!s.method.InPlace && !s.method.Overlaps)
 	if !errors.Is(err, fs.ErrPermission) || !startedBySupervisor {
 		return false
 	}
@@ -209,6 +212,11 @@ func (e unstartable) Unwrap() error { return e.error }
 func (unstartable) Unstartable() {}
 
 // Fix returns the advice that the failed check shows to the operator.
-func (unstartable) Fix() (text, command string) {
-	return "Fix this first: it would affect the new binary and the old one alike. The server keeps running meanwhile.", ""
+func (e unstartable) Fix() (text, command string) {
+	text = "Repair or restore that file or directory."
+	var fixable interface{ Fix() (text, command string) }
+	if errors.As(e.error, &fixable) {
+		text, command = fixable.Fix()
+	}
+	return text + " Until then, neither the new binary nor the old one would start. The server keeps running.", command
 }

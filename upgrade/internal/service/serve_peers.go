@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -70,14 +71,14 @@ func (s *Service) servePeers(c *Config, u *upgrade.Config, addr string, given *t
 // validatePeerTLS returns an error if config cannot authenticate members, because of a common mistake.
 func validatePeerTLS(config *tls.Config) error {
 	if config.InsecureSkipVerify {
-		return fmt.Errorf("InsecureSkipVerify lets anybody pose as a member: remove it, "+
-			"and set ServerName if the certificates share a name: %w", fs.ErrInvalid)
+		return certfile.Invalidf("InsecureSkipVerify lets anybody pose as a member: remove it, " +
+			"and set ServerName if the certificates share a name")
 	}
 	if config.RootCAs.Equal(x509.NewCertPool()) {
-		return fmt.Errorf("RootCAs is empty: check the result of AppendCertsFromPEM: %w", fs.ErrInvalid)
+		return certfile.Invalidf("RootCAs is empty: check the result of AppendCertsFromPEM")
 	}
 	if slices.ContainsFunc(config.Certificates, func(c tls.Certificate) bool { return c.PrivateKey == nil }) {
-		return fmt.Errorf("a certificate has no private key: check the error of LoadX509KeyPair: %w", fs.ErrInvalid)
+		return certfile.Invalidf("a certificate has no private key: check the error of LoadX509KeyPair")
 	}
 	return nil
 }

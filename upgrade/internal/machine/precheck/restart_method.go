@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backend"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/mtls"
@@ -24,9 +25,11 @@ const (
 	restartPause = 200 * time.Millisecond
 )
 
-// restartMethod checks that a restart method is configured and that its own Check passes.
+// restartMethod checks that a restart method is configured and that its own Check passes. A reboot does not use
+// that method, so before one, the check fails only if the Check reports a problem of the next start.
 func (p Machine) restartMethod(ctx context.Context) finding {
-	if p.Method.Restart == nil {
+	reboots := cutoff.BeforeReboot(ctx)
+	if p.Method.Restart == nil && !reboots {
 		return fails("The server cannot be restarted.", "no restart method is configured",
 			"Configure one: exec in place, exit for a supervisor, or a command.", "")
 	}
@@ -35,7 +38,7 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 	}
 
 	// checkMethod repeats the Check a few times, until its result is acceptable.
-	acceptable := func(err error) bool { return err == nil }
+	acceptable := func(err error) bool { return err == nil || (reboots && !concernsAnyStart(err)) }
 	err := p.checkMethod(ctx, acceptable)
 	if err == nil {
 		return passes("%s", p.Method.Name)
@@ -46,6 +49,15 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 		f := fails("The server would start with an invalid certificate.", err.Error(),
 			"Replace the certificate or its CA file first. The server keeps running meanwhile.", "")
 		f.Warns = p.rollsBack()
+		return f
+	}
+
+	// A rollback goes ahead here too, since the previous binary may keep its stores on disk.
+	if errors.Is(err, backend.ErrVolatile) {
+		f := fails("The server keeps its data only in memory.", err.Error(),
+			"Run the server with raft's log, stable store and snapshots on disk. It keeps running meanwhile.", "")
+		f.Warns = p.rollsBack()
+		f.Hopeless = true
 		return f
 	}
 
@@ -60,6 +72,11 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 	var fixable interface{ Fix() (text, command string) }
 	if errors.As(err, &fixable) {
 		todo, command = fixable.Fix()
+	}
+	if concernsAnyStart(err) {
+		f := fails("The server could not start again.", err.Error(), todo, command)
+		f.Hopeless = true
+		return f
 	}
 	return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err), todo, command)
 }
@@ -113,6 +130,15 @@ func clearsBuild(err error) bool {
 	if err == nil {
 		return true
 	}
-	var anyBuild interface{ Unstartable() }
-	return errors.Is(err, restart.ErrDraining) || durable.IsNoSpace(err) || errors.As(err, &anyBuild)
+	if errors.Is(err, backend.ErrVolatile) { // the upgrade to this build was allowed, so it has changed the stores
+		return false
+	}
+	return errors.Is(err, restart.ErrDraining) || durable.IsNoSpace(err) || concernsAnyStart(err)
+}
+
+// concernsAnyStart reports whether err, from a restart method's Check, is about what the next start would find, however
+// the server is started.
+func concernsAnyStart(err error) bool {
+	var marked interface{ Unstartable() }
+	return errors.As(err, &marked)
 }

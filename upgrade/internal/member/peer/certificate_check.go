@@ -76,7 +76,7 @@ func (o *Others) certificateCheck(member string, c Certificate, runTime time.Dur
 		Skippable: true,
 		Result:    api.Pass,
 		At:        now,
-		Title:     "Its certificate is valid until " + c.Until.UTC().Format(minuteLayout) + ".",
+		Title:     "The certificate in use is valid until " + c.Until.UTC().Format(minuteLayout) + ".",
 		Why:       "clients and other members reject a server whose certificate has expired",
 	}
 

@@ -24,11 +24,11 @@ func TestCertificateCheck(t *testing.T) {
 	}{
 		"new":                     {365 * day, 300 * day, api.Pass, api.Warning, far},
 		"within two weeks":        {365 * day, 13 * day, api.Fail, api.Warning, "The certificate of m3 expires soon."},
-		"a month, three weeks on": {30 * day, 9 * day, api.Pass, api.Warning, "valid until"},
+		"a month, three weeks on": {30 * day, 9 * day, api.Pass, api.Warning, "in use is valid until"},
 		"a month, nearly over":    {30 * day, 5 * day, api.Fail, api.Warning, "expires soon"},
 		"over during the run":     {30 * day, 2 * time.Hour, api.Fail, api.Blocker, "up to 3h"},
 		"over":                    {30 * day, -time.Minute, api.Fail, api.Blocker, "The certificate of m3 has expired."},
-		"renewed every hour":      {time.Hour, 20 * time.Minute, api.Pass, api.Warning, "valid until"},
+		"renewed every hour":      {time.Hour, 20 * time.Minute, api.Pass, api.Warning, "in use is valid until"},
 		"an hour, not renewed":    {time.Hour, 5 * time.Minute, api.Fail, api.Blocker, "may expire before"},
 	} {
 		end := now.Add(c.left)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -164,14 +165,26 @@ func (r *Restarter) checkSelfCanStartAgain(ctx context.Context, want *tracking.R
 // checkStartable returns a refusal unless this member, whose report is own, could start again.
 func (r *Restarter) checkStartable(ctx context.Context, want *tracking.Restart, own *api.PeerReport) error {
 	skip := want.Overrides
-	if want.Drain { // the server does not restart itself
-		skip = decide.Union(skip, []string{precheck.Restarts})
+	if want.Drain {
+		// The server does not restart itself, so restart-method checks only the files of its next start.
+		ctx = cutoff.Reboot(ctx)
+		if slices.Contains(skip, api.CheckNextStart) {
+			skip = decide.Union(skip, []string{precheck.Restarts})
+		}
 	}
 	err := r.c.Turn.Startable(ctx, skip)
-
-	// The text of the check next-start is about upgrades, so replace it.
 	var refusal *api.Refusal
-	if errors.As(err, &refusal) && refusal.Checks[0].ID == api.CheckNextStart {
+	if !errors.As(err, &refusal) {
+		return err
+	}
+
+	// The texts of the checks are about upgrades, so replace them.
+	failed := refusal.Checks[0]
+	switch {
+	case want.Drain && failed.ID == precheck.Restarts:
+		refusal.Checks = nil
+		refusal.Remedy = failed.Fix.Text + " If the machine must stop regardless, add --skip-check " + api.CheckNextStart
+	case failed.ID == api.CheckNextStart:
 		refusal.Checks = nil
 		refusal.Remedy = "fix that on " + r.c.Self + ", which keeps running meanwhile; then repeat the command"
 		newPackage := own.Packaged && own.AtPath == api.AtPathOther

@@ -1,6 +1,8 @@
 package rolling_test
 
 import (
+	"context"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -88,5 +90,43 @@ func TestDrainInABakeTime(t *testing.T) {
 		if got := versionAfterCrashes(f); got != "1.0.0" {
 			t.Errorf("still runs %s", got)
 		}
+	})
+}
+
+// An unreadableFile is an error by which the check of a restart method says that no binary could start.
+type unreadableFile struct{ error }
+
+func (unreadableFile) Unstartable() {}
+
+func TestDrainChecksStartupFiles(t *testing.T) {
+	failingOnM2 := func(err error) func(*Config) {
+		return func(c *Config) {
+			if c.Cluster.Self() == "m2" {
+				c.Restart.Check = func(context.Context, string) error { return err }
+			}
+		}
+	}
+	badKey := failingOnM2(unreadableFile{errors.New("the key does not match")})
+
+	InBubble(t, "a file that would stop the next start refuses the drain", func(t *testing.T) {
+		f, run := three(t, badKey)
+
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.PrerequisiteFailed,
+			"does not match", "--skip-check next-start")
+		wantRefusal(t, askToDrain(f.At("m1"), DrainOptions{Member: "m2"}, time.Minute), reasons.RestartFailed,
+			"does not match")
+		wantHolder(t, run, "")
+	})
+
+	for _, id := range []string{api.CheckNextStart, "restart-method"} {
+		InBubble(t, "skipping "+id+" lets the machine reboot", func(t *testing.T) {
+			f, _ := three(t, badKey)
+			f.Must(askToDrain(f.At("m2"), DrainOptions{Skip: []string{id}}, time.Minute))
+		})
+	}
+
+	InBubble(t, "a reboot does not need the restart method", func(t *testing.T) {
+		f, _ := three(t, failingOnM2(errors.New("no supervisor")))
+		mustDrain(t, f.At("m2"))
 	})
 }
