@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
@@ -32,7 +31,7 @@ func loadCertificates(c *TransportConfig) (*certificates, error) {
 		return nil, nil
 	}
 	if len(missing) > 0 {
-		return nil, certfile.Invalidf("raftcluster: TLS between members has no %s: "+
+		return nil, mtls.Invalidf("raftcluster: TLS between members has no %s: "+
 			"name all three of CA, certificate and key, or none for plain TCP", strings.Join(missing, " and no "))
 	}
 

@@ -10,14 +10,17 @@ import (
 	"github.com/leaderlast/leaderlast/internal/certfile"
 )
 
+// Invalidf returns an error about the TLS settings of a member. It wraps fs.ErrInvalid, without repeating its text.
+func Invalidf(format string, args ...any) error { return certfile.Invalidf(format, args...) }
+
 // Config returns a copy of c that admits only clients with a certificate from c.ClientCAs or, without ClientCAs, from
 // c.RootCAs. The copy also serves for dialing. The error wraps fs.ErrInvalid if RootCAs or the certificate is missing.
 func Config(c *tls.Config) (*tls.Config, error) {
 	switch {
 	case c == nil || c.RootCAs == nil: // Go would fall back to the system's CAs, which also sign for non-members
-		return nil, certfile.Invalidf("set RootCAs to the CA of the members")
+		return nil, Invalidf("set RootCAs to the CA of the members")
 	case len(c.Certificates) == 0 && (c.GetCertificate == nil || c.GetClientCertificate == nil):
-		return nil, certfile.Invalidf("set Certificates to this member's certificate, " +
+		return nil, Invalidf("set Certificates to this member's certificate, " +
 			"or both GetCertificate and GetClientCertificate")
 	}
 

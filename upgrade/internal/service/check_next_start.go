@@ -203,12 +203,13 @@ func Absolute(path string) string {
 	return path
 }
 
-// An unstartable is an error of restart.Method.Check which means that the next start would fail.
+// An unstartable is an error of restart.Method.Check which means that the next start would fail, or would find
+// an invalid certificate or no data.
 type unstartable struct{ error }
 
 func (e unstartable) Unwrap() error { return e.error }
 
-// Unstartable marks an error that would stop any binary: see precheck.Machine.RestartFault.
+// Unstartable marks an error that concerns any start, also one after a reboot: see precheck.concernsAnyStart.
 func (unstartable) Unstartable() {}
 
 // Fix returns the advice that the failed check shows to the operator.

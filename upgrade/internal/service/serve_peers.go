@@ -17,7 +17,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -71,14 +70,14 @@ func (s *Service) servePeers(c *Config, u *upgrade.Config, addr string, given *t
 // validatePeerTLS returns an error if config cannot authenticate members, because of a common mistake.
 func validatePeerTLS(config *tls.Config) error {
 	if config.InsecureSkipVerify {
-		return certfile.Invalidf("InsecureSkipVerify lets anybody pose as a member: remove it, " +
+		return mtls.Invalidf("InsecureSkipVerify lets anybody pose as a member: remove it, " +
 			"and set ServerName if the certificates share a name")
 	}
 	if config.RootCAs.Equal(x509.NewCertPool()) {
-		return certfile.Invalidf("RootCAs is empty: check the result of AppendCertsFromPEM")
+		return mtls.Invalidf("RootCAs is empty: check the result of AppendCertsFromPEM")
 	}
 	if slices.ContainsFunc(config.Certificates, func(c tls.Certificate) bool { return c.PrivateKey == nil }) {
-		return certfile.Invalidf("a certificate has no private key: check the error of LoadX509KeyPair")
+		return mtls.Invalidf("a certificate has no private key: check the error of LoadX509KeyPair")
 	}
 	return nil
 }
