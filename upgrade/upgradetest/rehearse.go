@@ -69,7 +69,7 @@ type Step struct {
 
 	Addr   string // the address of the server or cluster member to check
 	Dir    string // the working directory of the server to check
-	Leader string // the address of the leader; Addr for a standalone server
+	Leader string // the address of the leader; Addr for a standalone server, or if a fleet's leader is outdated
 }
 
 const (

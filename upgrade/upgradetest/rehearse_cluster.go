@@ -217,7 +217,12 @@ func (c *clustered) verifyMember(step string, m *member) error {
 				return err
 			}
 		}
-		return c.check(step, m, c.leader())
+
+		leader := c.leader()
+		if leader != nil && c.outdated(leader) { // it may refuse all requests, and any member of a fleet can write
+			leader = m
+		}
+		return c.check(step, m, leader)
 	}
 	end := time.Now().Add(callTimeout)
 	first := attempt()
