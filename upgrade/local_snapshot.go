@@ -62,6 +62,8 @@ type Snapshot struct {
 	// Feed is the state of automatic updates, at most a few minutes old. It is nil if no feed is configured, and right
 	// after startup.
 	Feed *api.StatusFeed
+
+	rollbackDismissed bool // Bake only describes a local rollback that an operator has dealt with
 }
 
 // Snapshot returns this member's cached view of the upgrade state. It queries no other member, never blocks, and may be
@@ -72,6 +74,9 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	s.Feed = o.feed.Snapshot()
 	s.Analysis = o.canary.Result()
 	s.RolledBack = decide.RolledBackLate(&s.Run, []PeerReport{o.ownSetback()})
+	if s.rollbackDismissed {
+		s.Bake = nil
+	}
 
 	localReport := o.ownAlarms()
 	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&localReport)...)
@@ -110,7 +115,12 @@ func (o *Orchestrator) updateSnapshot(v *decide.View) {
 	s := o.localSnapshot()
 	s.Run = v.Run
 	s.Last = v.Reports[o.self].Last
-	s.Expected = v.Drift(o.self)
+	s.Expected = o.ownDrift(v)
+
+	// Between runs, the loop does not know whether other members still run the failed release.
+	if v.Standalone() && !v.Fleet {
+		s.rollbackDismissed = dismissed(v, o.bake.Status(), o.ownSetback())
+	}
 	o.snapshot.Store(s)
 }
 
@@ -135,6 +145,7 @@ func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
 	s.Run = previous.Run
 	s.Last = previous.Last
 	s.Expected = previous.Expected
+	s.rollbackDismissed = previous.rollbackDismissed
 	s.Failing = previous.Failing
 	if s.Failing.IsZero() {
 		s.Failing = time.Now()

@@ -36,7 +36,8 @@ older members serve again. This requires confirmation and is recorded.`)
 func (t *tree) unstage() *cobra.Command {
 	cmd := leaf("unstage", "Remove the archive from every member",
 		`Remove the archive and the upgrade record from every member, like "cancel".
-After a finished upgrade, this frees disk space and changes no member's version.`)
+After a finished upgrade, this frees disk space and changes no member's version.
+After an automatic rollback, it also ends the warning.`)
 	cmd.Aliases = []string{"remove"}
 	cmd.RunE = t.verb(jsonLines, runCancel)
 	return cmd

@@ -124,7 +124,7 @@ func (s *session) printWatchHint() {
 // reportRunInProgress prints that the run was already in progress and is unaffected; start does not resume a paused
 // run.
 func (s *session) reportRunInProgress(now api.Status) {
-	text := "is still running"
+	text := "is in progress"
 	if now.Paused != nil {
 		text = "is paused"
 	}

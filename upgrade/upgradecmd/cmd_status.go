@@ -36,7 +36,9 @@ With --exit-code:
   27  alarm        no run is in progress, and there is an alarm or a withdrawal
 
 --strict is --exit-code for monitoring: it gives 27 instead of 0 or 20 to 22
-after an automatic rollback, and whenever a withdrawn release is running.`)
+after an automatic rollback, and whenever a withdrawn release is running. A
+standalone server that has rolled itself back gives 25 with either flag. To
+stay on the restored version and end the report of a rollback, run "unstage".`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
 	cmd.Flags().Bool("strict", false, "like --exit-code, but also exit 27 for a late rollback or a withdrawal")

@@ -67,7 +67,7 @@ func TestStartDuringARun(t *testing.T) {
 		change func(*script)
 		want   string
 	}{
-		{nil, " run 7K3F is still running; nothing was started\nWatch it:  provd upgrade status --watch\n"},
+		{nil, " run 7K3F is in progress; nothing was started\nWatch it:  provd upgrade status --watch\n"},
 		{isPaused, " run 7K3F is paused; nothing was started\nContinue:  provd upgrade resume\n"},
 	} {
 		r := run(t, setup{script: "cluster-working", change: c.change, args: []string{"upgrade", "start"}})

@@ -86,7 +86,7 @@ func TestRolloutIsNeverIgnored(t *testing.T) {
 		{"./provd-4.12.0.zip", "cluster-notready", nil, CodeRefused, "upgrade ./provd-4.12.0.zip " + allLimits + "\n"},
 		{"rollback", "cluster-finished", nil, CodeUsage, "rollback --yes --by-zone --max-down 2 --max-failures 0 --waves 1,5%\n"},
 		{"start", "cluster-working", nil, CodeRefused, "is in progress without waves or limits"},
-		{"start", "cluster-working", inWaves, CodeOK, "is still running"},
+		{"start", "cluster-working", inWaves, CodeOK, "is in progress"},
 		{"rollback", "cluster-rollback", rollbackInProgress, CodeRefused, "is in progress without waves or limits"},
 		{"rollback --now", "cluster-working", stillCancelling, CodeOK, "--max-failures have no effect"},
 	} {

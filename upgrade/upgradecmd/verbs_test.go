@@ -273,10 +273,10 @@ func TestRetryOrRollbackAlreadyStarted(t *testing.T) {
 		change       func(*script)
 		want         string
 	}{
-		{"cluster-working", "retry", again, " run 8A1C is still running; nothing was started\nWatch it:  provd upgrade status --watch\n"},
+		{"cluster-working", "retry", again, " run 8A1C is in progress; nothing was started\nWatch it:  provd upgrade status --watch\n"},
 		{"cluster-working", "retry", over, " finished already; nothing to start\n"},
 		{"cluster-rollback", "rollback", backHome, " unchanged: the rollback to 4.11.2 has already finished\n"},
-		{"cluster-rollback", "rollback", still, " run 8A1C is still running; nothing was started\nWatch it:  provd upgrade status --watch\n"},
+		{"cluster-rollback", "rollback", still, " run 8A1C is in progress; nothing was started\nWatch it:  provd upgrade status --watch\n"},
 	} {
 		r := run(t, setup{script: c.script, change: c.change, args: []string{"upgrade", c.verb}})
 		if text := r.text(); r.code != CodeOK || !strings.Contains(text, c.want) {

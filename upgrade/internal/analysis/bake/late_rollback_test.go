@@ -2,6 +2,7 @@ package bake_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,5 +72,96 @@ func TestLateRollbackIsReported(t *testing.T) {
 		c.Must(c.At("m1").Commit(c.Ctx, upgrade.CommitOptions{}))
 		c.After(time.Minute)
 		wantRolledBack(c, "")
+	})
+}
+
+// wantNoWarning checks that neither the status nor the snapshots still report a failed release.
+func wantNoWarning(c *enginetest.Replicated, want situation.State) {
+	c.T.Helper()
+	status := c.Status()
+	summary := situation.Of(&status, status.ObservedAt)
+	if summary.State != want || len(summary.Findings) != 1 { // there is always one about the run
+		c.T.Errorf("want the state %s without a warning, got %+v", want, summary)
+	}
+	for _, member := range status.Members {
+		cached := c.At(member.ID).Snapshot()
+		standalone := len(status.Members) == 1
+		if cached.Expected != "" || standalone && cached.Bake != nil {
+			c.T.Errorf("the snapshot of %s expects %q, and has %+v", member.ID, cached.Expected, cached.Bake)
+		}
+	}
+}
+
+func TestLateRollbackHasOneWarning(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+
+	observed(t, "unstage ends it", withReadable(nil), func(t *testing.T, c *enginetest.Replicated, last string) {
+		crash(c, last, 2)
+		c.After(10 * time.Second) // canary analysis stores its alarm
+		crash(c, last, 1)
+		c.After(15 * time.Minute)
+
+		status := c.Status()
+		summary := situation.Of(&status, status.ObservedAt)
+		if len(summary.Findings) != 2 || summary.Findings[1].Severity != situation.OK {
+			t.Errorf("want one warning, got %+v", summary.Findings)
+		}
+		for _, want := range []string{"crashed 3 times", "rolled back to 1.0.0", `"unstage"`} {
+			if detail := summary.Findings[0].Detail; !strings.Contains(detail, want) {
+				t.Errorf("the warning lacks %q: %s", want, detail)
+			}
+		}
+		unstages := func(step situation.Step) bool { return slices.Equal(step.Command, []string{"unstage"}) }
+		if !slices.ContainsFunc(summary.Next, unstages) {
+			t.Errorf("the next steps lack unstage: %+v", summary.Next)
+		}
+		if standalone := len(status.Members) == 1; standalone && summary.State != situation.StateDrift {
+			t.Errorf("state: got %s, want drift", summary.State)
+		}
+		if status.Analysis != nil && status.Analysis.Evidence.Crashes > 0 {
+			t.Errorf("the status has an outdated count of crashes: %+v", status.Analysis.Evidence)
+		}
+
+		c.Unstage()
+		c.After(time.Minute)
+		wantNoWarning(c, situation.StateOK)
+
+		crash(c, last, 1)
+		c.After(time.Minute)
+		wantNoWarning(c, situation.StateOK)
+
+		enginetest.Stage(t, c.At("m1"), "1.2.0")
+		c.After(time.Minute)
+		wantNoWarning(c, situation.StateStaged)
+	})
+
+	enginetest.InBubble(t, "a second bad release", func(t *testing.T) {
+		c := newObserved(t, withReadable(nil), []string{"m1"})
+		crash(c, "m1", 3)
+		c.After(15 * time.Minute)
+		c.Unstage()
+
+		c.MustUpgrade("1.2.0")
+		c.After(30 * time.Second)
+		crash(c, "m1", 3)
+		c.After(15 * time.Minute)
+		wantRolledBack(c, "1.2.0")
+
+		c.Unstage()
+		c.After(time.Minute)
+		wantNoWarning(c, situation.StateOK)
+	})
+
+	enginetest.InBubble(t, "unstage does not hide a replaced binary", func(t *testing.T) {
+		c := newObserved(t, withReadable(nil), []string{"m1"})
+		c.After(time.Hour)
+		c.Machines["m1"].Put("1.0.0")
+		crash(c, "m1", 1)
+		c.After(time.Minute)
+		c.Unstage()
+
+		if expected := c.Status().Members[0].Expected; expected != "1.1.0" {
+			t.Errorf("the expected version is %q, want 1.1.0", expected)
+		}
 	})
 }

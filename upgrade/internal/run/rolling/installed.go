@@ -322,6 +322,10 @@ func checkPath(report *api.PeerReport, want *tracking.Restart) error {
 	default:
 		remedy = "install the package again"
 	}
-	return refuseMember(report, api.NotReady, reasons.WrongDigest,
-		"runs a binary that is no longer the file "+report.ProgramPath, remedy)
+
+	text := "runs a binary that is no longer the file " + report.ProgramPath
+	if report.AtPath == api.AtPathNone {
+		text = "cannot restart: the file " + report.ProgramPath + " is missing"
+	}
+	return refuseMember(report, api.NotReady, reasons.WrongDigest, text, remedy)
 }

@@ -105,7 +105,7 @@ func migrates(version string) func(*Config) {
 func TestInstalled(t *testing.T) {
 	withPackages(t, "the leader goes last, and nobody goes twice", migrates("1.1.0"), func(t *testing.T, f packages) {
 		f.install("1.1.0", "m3")
-		f.wantStatus(situation.StateOK, "restart --installed")
+		f.wantStatus(situation.StateOK, "check restart --installed")
 		if f.restart(RestartOptions{}, "", "restarted 1 of 3 members; 2 already ran"); f.Leader() != "m1" {
 			t.Error("a skipped leader has transferred leadership")
 		}
@@ -231,6 +231,13 @@ func TestBadPackage(t *testing.T) {
 			wantOrder(f.Cluster, "")
 		})
 	}
+	withPackages(t, "a missing file is named", nil, func(t *testing.T, f packages) {
+		f.Must(os.Remove(f.Machines["m2"].Path))
+		err := f.request(RestartOptions{})
+		if err == nil || !strings.Contains(err.Error(), f.Machines["m2"].Path+" is missing") {
+			t.Errorf("got %v, want a refusal that says that the file is missing", err)
+		}
+	})
 	withPackages(t, "a repetition does not pass a member that keeps crashing", nil, func(t *testing.T, f packages) {
 		f.install("1.1.0")
 		for i := range 20 {

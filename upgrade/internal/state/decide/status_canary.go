@@ -36,6 +36,13 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 		return nil
 	}
 
+	// A member stops counting crashes for the analysis when it rolls back locally, and reports the final count itself.
+	running := v.runningVersion(evidence.Member)
+	leftAfterUpgrade := finished(&v.Run) && running == v.Run.From && v.Run.Kind != tracking.KindRollback
+	if evidence.Crashes > 0 && shown.Alarm == "" && leftAfterUpgrade && !v.AnyRuns(evidence.Version) {
+		return nil
+	}
+
 	// shown.Deferred lists the members that the analysis has rolled back and promised a second turn. The status omits
 	// those for which that turn is no longer ahead.
 	getsNoSecondTurn := func(id string) bool {

@@ -3,6 +3,7 @@ package situation
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -16,12 +17,21 @@ func analysis(s *api.Status) *api.StatusAnalysis { return cmp.Or(s.Analysis, &ap
 // Held reports whether canary analysis has paused the run.
 func Held(s *api.Status) bool { return analysis(s).Held && Working(s) && s.Paused != nil }
 
+// stillDegraded returns the members that canary analysis found degraded, without those that have left that version.
+func stillDegraded(s *api.Status) []string {
+	canary := analysis(s)
+	version := canary.Evidence.Version
+	left := ids(s, func(m api.StatusMember) bool { return version != "" && m.Healthy && m.Version != version })
+	return slices.DeleteFunc(slices.Clone(canary.Degraded), func(id string) bool { return slices.Contains(left, id) })
+}
+
 // canaryFindings returns the status messages about canary analysis: an alarm, members on which the new version performs
 // worse (degraded), and members that have rolled back and await a second turn (deferred).
 func (m *moment) canaryFindings() []Finding {
 	status := &m.Status
 	canary := analysis(status)
 	evidence := canary.Evidence
+	degraded := stillDegraded(status)
 
 	var findings []Finding
 	add := func(severity Severity, members []string, headline, detail string) {
@@ -49,9 +59,12 @@ func (m *moment) canaryFindings() []Finding {
 		// A rollback has finished without an alarm, but one member has only failed its requests so far.
 		add(Warning, []string{evidence.Member}, "The rollback is waiting for a verdict",
 			"On "+evidence.Member+", "+evidence.Version+" "+evidence.Text)
-	case len(canary.Degraded) > 0:
-		add(Warning, canary.Degraded, evidence.Version+" is degraded on "+names(canary.Degraded),
-			"Too few members are affected for an alarm, or it was overruled")
+	case len(degraded) > 0:
+		detail := "Too few members are affected for an alarm, or it was overruled"
+		if Single(status) {
+			detail = "No alarm is in effect"
+		}
+		add(Warning, degraded, evidence.Version+" is degraded on "+names(degraded), detail)
 	}
 
 	// The canary alarm of an earlier release still matters while that release runs.

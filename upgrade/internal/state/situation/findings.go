@@ -89,16 +89,6 @@ func (m *moment) findings() []Finding {
 	return list
 }
 
-// rolledBackFinding reports a late automatic rollback, and what ends that report.
-func (m *moment) rolledBackFinding() Finding {
-	detail := "The history has the cause. This warning lasts until the next release"
-	if Allows(&m.Status, "unstage") {
-		detail += `, or "unstage"`
-	}
-	headline := m.RolledBack + " was rolled back automatically"
-	return Finding{Topic: TopicRolledBack, Severity: Warning, Headline: headline, Detail: detail}
-}
-
 // runNotices returns the findings that accompany the one about the run: what blocks upgrades, the work that restarts
 // have interrupted, and releases that should not be installed.
 func (m *moment) runNotices() []Finding {
@@ -166,6 +156,9 @@ func (m *moment) memberFindings() []Finding {
 	for _, trouble := range m.troubles {
 		// The finding about a failed run already reports the failure.
 		if trouble.Topic == Failed && runFailed(&m.Status) {
+			continue
+		}
+		if m.partOfRollback(trouble) {
 			continue
 		}
 

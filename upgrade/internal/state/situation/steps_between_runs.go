@@ -27,6 +27,10 @@ func (p *plan) betweenRuns() {
 		// failed, the plan already has the advice for its failure.
 		alreadyFailed := RestartFailed(status) && p.RollingRestart.Installed
 		if !alreadyFailed {
+			// Only a check shows whether the file would start. It would be about the archive, if one is staged.
+			if !Staged(status) {
+				p.add("test the installed file", "check")
+			}
 			p.add("start the installed file", "restart", "--installed")
 		}
 	case Staged(status):
@@ -131,6 +135,8 @@ func (p *plan) atRest() {
 		p.add("install "+feed.Latest, startCommand(status, "latest")...)
 	case feed.Withdrawn != "":
 		p.add("look for a fixed release", "available")
+	case p.versionToStayOn() != "":
+		p.afterLateRollback()
 	case p.releaseIsSuspect():
 		p.investigateRelease()
 	case mixedVersions && upgradeHadFailures:
@@ -170,7 +176,7 @@ func (p *plan) alarmedMembers() []string {
 	if alarmed := p.membersWith(Alarmed); len(alarmed) > 0 {
 		return alarmed
 	}
-	return analysis(&p.Status).Degraded
+	return stillDegraded(&p.Status)
 }
 
 // investigateRelease adds the steps for a release that may be at fault for an alarm or for unready members.

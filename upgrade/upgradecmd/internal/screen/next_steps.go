@@ -107,6 +107,10 @@ func conditional(s *api.Status, st situation.Step) bool {
 		return true
 	case len(situation.Alarms(s)) > 0 && st.Command[0] == "resume": // overrules the alarm
 		return true
+	case situation.Finished(s) && len(situation.Alarms(s)) == 0 && st.Command[0] == "rollback": // only if needed
+		return true
+	case s.RolledBack != "" && st.Command[0] == "unstage": // only for an operator who wants no fix
+		return true
 	}
 	return false
 }

@@ -89,6 +89,11 @@ func lineWords(l tracking.Line) (word, text string) {
 	text = trimLeadingWord(text, term.Clean(l.Member))
 	text = trimLeadingWord(text, word)
 	text = trimLeadingWord(text, term.Clean(l.Member))
+
+	// The line that starts a rollback has the label after its subject.
+	if l.Type == "run.started" && strings.HasPrefix(text, "rollback of ") {
+		text = strings.Replace(text, " started", "", 1)
+	}
 	return word, text
 }
 

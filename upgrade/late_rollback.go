@@ -1,0 +1,49 @@
+package upgrade
+
+import (
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+)
+
+// dismissed reports whether bake only describes the local rollback in report, and an operator has dealt with that
+// rollback since, for example by unstaging the run. The alarm stays for as long as a member runs the failed release.
+func dismissed(v *decide.View, bake *api.StatusBake, report PeerReport) bool {
+	if bake == nil || bake.Alarm == "" || bake.Returned {
+		return false
+	}
+	run := &v.Run
+	if run.ID == "" || v.AnyRuns(bake.Version) {
+		return false
+	}
+
+	rolledBack := report.Setback.Version == bake.Version && report.Version != bake.Version
+	runReportsIt := run.Status == tracking.Working || run.Status == tracking.Failed
+	return rolledBack && !runReportsIt && decide.RolledBackLate(run, []PeerReport{report}) == ""
+}
+
+// ownDrift returns the version that this member should run if it runs another one, and otherwise "". A standalone
+// server has no member to differ from, so it may stay on its version once its rollback was dismissed.
+func (o *Orchestrator) ownDrift(v *decide.View) string {
+	expected := v.Drift(o.self)
+	if expected == "" || !v.Standalone() || v.Fleet {
+		return expected
+	}
+	if bake := o.bake.Status(); dismissed(v, bake, o.ownSetback()) && bake.Version == expected {
+		return ""
+	}
+	return expected
+}
+
+// omitDismissedRollback removes the traces of a dismissed local rollback from member, whose polled report is report.
+func (o *Orchestrator) omitDismissedRollback(v *decide.View, member *StatusMember, report PeerReport) {
+	if member.ID == o.self {
+		report = o.ownSetback()
+		member.Expected = o.ownDrift(v)
+	}
+
+	// The alarm explains why a member differs from the others, for as long as it does.
+	if member.Expected == "" && dismissed(v, member.Bake, report) {
+		member.Bake = nil
+	}
+}
