@@ -52,9 +52,10 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 
-	s.warn("flags and environment stay as they were, unless a supervisor starts the process")
-	if !now.Startable {
-		s.warn(noStartableHookText(&now))
+	// The warnings inform the answer to the question. Without a question, they wait until the request is accepted.
+	before := now
+	if !s.yes {
+		s.warnAboutRestart(&before, &opts)
 	}
 
 	who := cmp.Or(term.Clean(strings.Join(opts.Members, ", ")), "all members")
@@ -73,6 +74,9 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 	if err := s.requestRestart(ctx, c, &now, opts); err != nil {
 		return err
 	}
+	if s.yes {
+		s.warnAboutRestart(&before, &opts)
+	}
 	s.done("restart", "of "+who+" has begun", map[string]any{"restart": now.RollingRestart.ID})
 
 	if s.waitsForResult() {
@@ -82,14 +86,33 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
+// warnAboutRestart prints the limits of the restart that opts describes, unless that would skip every member of now.
+func (s *session) warnAboutRestart(now *api.Status, opts *api.RestartOptions) {
+	hasNewFile := func(m api.StatusMember) bool {
+		return m.AtPath == api.AtPathOther && (len(opts.Members) == 0 || slices.Contains(opts.Members, m.ID))
+	}
+	if opts.Installed && !slices.ContainsFunc(now.Members, hasNewFile) {
+		return
+	}
+
+	s.warn("flags and environment stay as they were, unless a supervisor starts the process")
+	if !now.Startable {
+		s.warn(noStartableHookText(now))
+	}
+}
+
 // noStartableHookText describes the risk of restarting an application that cannot validate its settings beforehand.
 func noStartableHookText(now *api.Status) string {
-	consequence := "that member stays down"
+	const cause = "the application has no Startable hook, so a bad setting shows only when "
+
+	first, consequence := "the first member", "that member stays down"
+	if situation.Single(now) {
+		first, consequence = "the server", "the server stays down"
+	}
 	if now.HandOver {
 		consequence = "its old process takes over"
 	}
-	return "the application has no Startable hook, so a bad setting shows only when the first member starts; " +
-		"the restart then stops, and " + consequence
+	return cause + first + " starts; the restart then stops, and " + consequence
 }
 
 // restartOptions validates the flags of the restart command, and returns the request to restart members.
