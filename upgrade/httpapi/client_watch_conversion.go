@@ -59,6 +59,6 @@ func looksAccepted(status *api.Status) bool {
 // onTrialInFleet returns the cause of the outage that the trial counts as. Its reason tells the caller that the
 // server responds.
 func onTrialInFleet(server string) error {
-	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.OnTrial,
+	return &api.Refusal{Kind: api.Conflict, Reason: reasons.OnTrial,
 		Message: server + " has joined a fleet, and its new binary is on trial", Remedy: "Ask again."}
 }
