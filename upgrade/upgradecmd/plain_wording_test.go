@@ -9,9 +9,9 @@ func TestPlainStatusWording(t *testing.T) {
 	type object = map[string]any
 	const cause = "4.12.0 crashed 3 times after its trial on m1, which rolled back to 4.11.2"
 	tests := []struct {
-		name      string
-		before    change
-		want, not string
+		name   string
+		before change
+		want   string
 	}{
 		{name: "a rollback is only an option", want: "upgrade rollback  # if needed, roll back to "},
 		{
@@ -20,13 +20,12 @@ func TestPlainStatusWording(t *testing.T) {
 			want:   " started rollback of 7K3F by joe: 2 -> 1\n",
 		},
 		{
-			name: "an observation is no bake time",
+			name: "scripts find the bake time of a member that has rolled back",
 			before: change{Members: map[string]object{"m1": {
 				"version": "4.11.2",
 				"bake":    object{"version": "4.12.0", "crashes": 3, "alarm": cause},
 			}}},
-			want: cause,
-			not:  "bake=",
+			want: "bake=4.12.0  on=m1  crashes=3",
 		},
 	}
 	for _, test := range tests {
@@ -35,8 +34,8 @@ func TestPlainStatusWording(t *testing.T) {
 				change: func(s *script) { s.Before = append(s.Before, test.before) }})
 
 			text := r.text()
-			if !strings.Contains(text, test.want) || test.not != "" && strings.Contains(text, test.not) {
-				t.Errorf("want %q and not %q in:\n%s", test.want, test.not, text)
+			if !strings.Contains(text, test.want) {
+				t.Errorf("want %q in:\n%s", test.want, text)
 			}
 		})
 	}

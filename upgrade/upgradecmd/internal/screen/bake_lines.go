@@ -93,9 +93,6 @@ func bakePlain(v term.View, s *api.Status) []string {
 		if m.Bake == nil {
 			continue
 		}
-		if m.Bake.Alarm != "" && m.Bake.Version != m.Version && m.Healthy && !m.Bake.Returned {
-			continue // the member has rolled back, and a warning has the alarm
-		}
 		line := fmt.Sprintf("bake=%s  on=%s  crashes=%d", term.Clean(m.Bake.Version), term.Clean(m.ID), m.Bake.Crashes)
 		line += timePair("until", m.Bake.Until)
 		if m.Bake.Alarm != "" {
