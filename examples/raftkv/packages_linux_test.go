@@ -132,7 +132,9 @@ func TestPackages(t *testing.T) {
 	for _, id := range []string{"m1", "m2", "m3"} {
 		r, peers := root{servertest.New(t), id}, proctest.Listen(t)
 		freeport.Release(peers)
-		r.Label, r.Tool, r.Env = id, r.Path("usr/bin/raftkv"), []string{"RAFTKV_DIR=" + r.Path("var/lib/raftkv/raftkv-upgrades")}
+		r.Label = id
+		r.Tool = r.Path("usr/bin/raftkv")
+		r.Env = []string{"RAFTKV_DIR=" + r.Path("var/lib/raftkv/raftkv-upgrades")}
 		r.Timeout *= 2 // the leader waits over three minutes for a member that does not start
 		r.WriteFile("var/lib/dpkg/status", nil, 0o644)
 		roots, addresses = append(roots, r), append(addresses, id+"="+peers.Addr().String())
@@ -230,7 +232,8 @@ func TestPackageUnderSystemd(t *testing.T) {
 		cp -r /opt/needrestart /etc
 		echo 'ARGS=-http 127.0.0.1:80 -min-healthy 1s' >/etc/default/raftkv
 		dpkg -i /opt/debs/raftkv_1.0.0.deb; systemctl enable --now raftkv`)
-	const upgrade, show = "RAFTKV_DIR=/var/lib/raftkv/raftkv-upgrades raftkv upgrade ", "systemctl show -p MainPID,ActiveState raftkv"
+	const upgrade = "RAFTKV_DIR=/var/lib/raftkv/raftkv-upgrades raftkv upgrade "
+	const show = "systemctl show -p MainPID,ActiveState raftkv"
 	before := m.Must(show)
 	m.Must("dpkg -i /opt/debs/raftkv_1.1.0.deb")
 

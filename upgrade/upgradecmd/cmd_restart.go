@@ -105,9 +105,11 @@ func (s *session) warnAboutRestart(now *api.Status, opts *api.RestartOptions) {
 func noStartableHookText(now *api.Status) string {
 	const cause = "the application has no Startable hook, so a bad setting shows only when "
 
-	first, consequence := "the first member", "that member stays down"
+	first := "the first member"
+	consequence := "that member stays down"
 	if situation.Single(now) {
-		first, consequence = "the server", "the server stays down"
+		first = "the server"
+		consequence = "the server stays down"
 	}
 	if now.HandOver {
 		consequence = "its old process takes over"

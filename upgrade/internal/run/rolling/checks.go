@@ -183,7 +183,8 @@ func (r *Restarter) checkStartable(ctx context.Context, want *tracking.Restart, 
 	switch {
 	case want.Drain && failed.ID == precheck.Restarts:
 		refusal.Checks = nil
-		refusal.Remedy = failed.Fix.Text + " If the machine must stop regardless, add --skip-check " + api.CheckNextStart
+		refusal.Remedy = failed.Fix.Text +
+			" If the machine must stop regardless, add --skip-check " + api.CheckNextStart
 	case failed.ID == api.CheckNextStart:
 		refusal.Checks = nil
 		refusal.Remedy = "fix that on " + r.c.Self + ", which keeps running meanwhile; then repeat the command"
