@@ -259,5 +259,8 @@ func (v *View) rollbackBanRetracted() bool {
 	if barred == "" || v.tooOld(barred) {
 		return false
 	}
-	return len(v.Run.Fleet.Retracted) > 0 && v.Local.Version != v.Run.Fleet.Oldest
+
+	// The running version's own NoWayBack may still hold, unless the fleet's minimum has fallen below that version.
+	aboveMinimum := v.Local.Version != v.Run.Fleet.Oldest && !v.tooOld(v.Local.Version)
+	return len(v.Run.Fleet.Retracted) > 0 && aboveMinimum
 }
