@@ -103,6 +103,35 @@ func TestLeaderTransfersAtShutdown(t *testing.T) {
 	})
 }
 
+// If all members are stopped together, the leader may step down without anyone being elected.
+func TestShutdownLogsNoTransferWithoutSuccessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		var mu sync.Mutex
+		f := NewClusterWith(t, func(c *Config) {
+			c.Cluster = electsNobody{c.Cluster}
+			c.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Mutex: &mu})
+		}, "m1", "m2", "m3")
+
+		f.At("m1").Terminate()
+		synctest.Wait()
+
+		mu.Lock()
+		defer mu.Unlock()
+		if strings.Contains(log.String(), "transferred leadership") || !strings.Contains(log.String(), "no successor") {
+			t.Errorf("the log is:\n%s", &log)
+		}
+	})
+}
+
+// electsNobody is a membership whose leader steps down, and then waits in vain for the election.
+type electsNobody struct{ cluster.Membership }
+
+func (electsNobody) TransferLeadership(ctx context.Context, _ cluster.MemberID) error {
+	<-ctx.Done()
+	return nil
+}
+
 // damagedM2 is a transport on which m2 answers every question as a member with a damaged replica does.
 type damagedM2 struct{ http.RoundTripper }
 

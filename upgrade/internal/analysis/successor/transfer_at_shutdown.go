@@ -25,6 +25,8 @@ func (m *Monitor) Resign(ctx context.Context, members []cluster.Member, replies 
 	took := time.Since(began).Round(time.Millisecond)
 
 	switch {
+	case err == nil && ctx.Err() != nil: // nil promises only that this member no longer leads
+		m.c.Log.Warn("gave up leadership, but no successor was elected in time", "took", took)
 	case err == nil:
 		m.c.Log.Info("transferred leadership", "to", fit[0], "took", took)
 	case !errors.Is(err, errors.ErrUnsupported):
