@@ -193,7 +193,9 @@ func (v *View) judgeOwnLeaderTrial(turn tracking.Turn) Step {
 		return v.skipLeaderTrial(turn, v.Self+" is the leader, and was not upgraded")
 	}
 	if !v.passedOwnLeaderTrial() {
-		return v.waitForTrial(turn, v.Self+" is on trial as the leader")
+		// The wait's deadline is the turn's timeout, which is much later, so the message gives the usual length.
+		usual := max(v.Plan.Rules.MinHealthy, limits.MaxTrafficWait)
+		return v.waitForTrial(turn, fmt.Sprintf("%s is on trial as the leader, normally for up to %v", v.Self, usual))
 	}
 
 	result := v.Local.LeaderTrial
