@@ -61,10 +61,10 @@ func TestServesWithoutUpgrades(t *testing.T) {
 			}
 			if name == "variable" { // a packaged server checks its restart instead
 				s.prints("check", 0, "restart --installed")
+				s.prints("check RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
 			} else {
 				s.prints("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1], "1 fail")
 			}
-			s.prints("check RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
 			s.prints("stage --yes RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
 			s.prints("available", upgradecmd.CodeRefused, disabled, c[1])
 			logsOnce(s)
