@@ -84,6 +84,12 @@ func TestSimulatedAlarmBetweenTwoRuns(t *testing.T) {
 	simulateDefect(t, 1186762851, map[string]int{})
 }
 
+// In this seed, a slow member prepares its binary for a revoked turn, while a request on it begins the next run.
+func TestSimulatedRetryBesideStaleLoop(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
+	simulateDefect(t, 265811177, map[string]int{})
+}
+
 // simulateDefect runs the simulation of the defect that seed chooses, and counts what has happened.
 func simulateDefect(t *testing.T, seed uint64, seen map[string]int) {
 	t.Helper()

@@ -45,15 +45,22 @@ func (w *world) checkCall(o *op) {
 	p, m := o.p, o.p.m
 	w.checkClients(o)
 	switch o.what {
+	case "wait":
+		if o.who == "" { // the control loop rests, and decides anew afterwards
+			p.sawClaim = p.hasClaimed()
+		}
 	case "prepare":
 		// This is a local rollback, after a failed restart or because the binary is unhealthy.
 		if o.key == "back" && (m.selfStopped || m.journalInPhase("returning")) {
 			p.rollingBack = true
 			break
 		}
-		if t := w.run.Turn(m.name); p.turn == nil || p.turn.State != tracking.Claimed || p.turn.OldBoot != p.boot {
-			w.violate("4: %s prepares and has not claimed a turn: %+v", p.name, t)
+
+		// The process may have read a newer record between its decision and this call. Its next write then conflicts.
+		if !p.sawClaim {
+			w.violate("4: %s prepares and has not claimed a turn: %+v", p.name, w.run.Turn(m.name))
 		}
+		p.sawClaim = p.hasClaimed()
 	case "stop":
 		if m.journalInPhase("returning") {
 			break // a local rollback needs no turn
@@ -189,6 +196,14 @@ func (p *process) sawRun(r tracking.Run) {
 		turn := *t
 		p.turn = &turn
 	}
+	if p.hasClaimed() {
+		p.sawClaim = true
+	}
+}
+
+// hasClaimed reports whether the latest run that p has seen shows a turn that p has claimed.
+func (p *process) hasClaimed() bool {
+	return p.turn != nil && p.turn.State == tracking.Claimed && p.turn.OldBoot == p.boot
 }
 
 // swapped is called after p's compare-and-swap on the record. If that succeeded, it checks the new value against the

@@ -87,6 +87,7 @@ type process struct {
 	own                 loopView         // the state that its control loop acts on
 	turn                *tracking.Turn   // its own turn, as last seen
 	turnRun             string           // the ID of that turn's run
+	sawClaim            bool             // it has seen that turn as claimed since it last rested or prepared
 	transferUnsupported bool             // its last leadership transfer returned ErrUnsupported
 	serves              bool
 	drained             int
