@@ -78,8 +78,8 @@ func TestDemoInterrupted(t *testing.T) {
 		{"while it serves", "serving", true},
 		{"while it stages", "$ kvd upgrade stage", true},
 		{"while it starts", "$ kvd upgrade start", true},
-		{"while it upgrades", "claimed", true},
-		{"while it restarts", "restarting", true},
+		{"while it upgrades", "started by admin", true},
+		{"while it is on trial", "is on trial", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if testing.Short() && !c.prebuilt {
