@@ -88,6 +88,15 @@ func (m manager) configuration(t *testing.T, args string) string {
 	return strings.Replace(text, end, end+" "+args, 1)
 }
 
+// Most managers run only in the proof tier, which would notice too late that the page has lost a configuration.
+func TestManagersAreOnThePage(t *testing.T) {
+	for _, m := range managers() {
+		if !strings.Contains(m.configuration(t, ""), "/opt/kvd/kvd") {
+			t.Errorf("the configuration for %s does not start the server", m.name)
+		}
+	}
+}
+
 // runs starts version 1.0.0 under the manager as documented, with further arguments.
 func (m manager) runs(t *testing.T, args string) *supervised {
 	t.Helper()
