@@ -198,6 +198,9 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		if err == nil {
 			failures = 0
 			o.noteShortage(nil)
+
+			// The step's read has consumed any wake-up since the call above, such as the one that asks for a watchdog.
+			o.trial.WatchBake(ctx)
 			reader.Await(ctx, timeout)
 			continue
 		}
