@@ -64,6 +64,9 @@ func application(addr string) {
 	if _, err := os.Stat("vouch"); err == nil {
 		self.Upgrade.Readable = upgrade.AlwaysReadable
 	}
+	if _, err := os.Stat("own-record"); err == nil {
+		self.Upgrade.Tracking = openRecord(path)
+	}
 	if err := self.ListenAndServe(&http.Server{Addr: addr}); err != nil {
 		log.Fatal(err)
 	}
