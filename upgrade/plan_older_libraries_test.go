@@ -15,7 +15,7 @@ import (
 )
 
 // builtWith returns a binary of 1.1.0 that shows the given library version, in its file and in its probe.
-func builtWith(library string) string { return listing(features.NumberOf(library)) }
+func builtWith(library string) string { return listing("leaderlast(" + library + ")") }
 
 // groupWith returns the entry that has a lack about the topic, which the plan must state exactly once.
 func groupWith(t *testing.T, plan *PlanReport, topic string) (found api.OlderLibrary) {

@@ -26,9 +26,6 @@ const (
 	maxNumber = 32 // bytes between the prefix and the suffix
 )
 
-// NumberOf returns the name that stands for a library version in a list of features.
-func NumberOf(library string) string { return numberPrefix + library + numberSuffix }
-
 // An unnumbered is a released library version that does not report its number.
 type unnumbered struct {
 	library string
@@ -92,7 +89,7 @@ func LibraryOf(listed []string) string {
 	return ""
 }
 
-// findNumber returns the first library version that text names in the form of [NumberOf], or "".
+// findNumber returns the first library version that text names in the form of ownNumber, or "".
 func findNumber(text []byte) string {
 	for {
 		_, rest, found := bytes.Cut(text, []byte(numberPrefix))

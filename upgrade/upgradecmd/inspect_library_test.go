@@ -10,7 +10,7 @@ import (
 
 func writeBuiltWith(t *testing.T, path, library string) {
 	t.Helper()
-	text := answers("provd", "4.12.0") + "# " + features.NumberOf(library) + "\n"
+	text := answers("provd", "4.12.0") + "# leaderlast(" + library + ")\n"
 	if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
 		t.Fatal(err)
 	}
