@@ -105,7 +105,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	// Add the checks that compare the request with the recorded run and the running versions.
 	checks = append(checks, checkIdle(&view, opt, report.Archive))
 	if report.Archive != nil {
-		checks = append(checks, checkOlder(&view, report, report.Archive.Manifest.Version)...)
+		checks = append(checks, checkOlder(&view, report.Archive.Manifest.Version)...)
 	}
 
 	report.Checks = checks

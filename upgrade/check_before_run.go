@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -48,6 +49,14 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 	}
 
 	ownSummary, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
+
+	// A downgrade concerns the whole run, so a fleet cannot get around it by leaving out this member.
+	participants := v.Without(request.Forget)
+	older := checkOlder(&participants, cmp.Or(ownSummary.Version, release.Release().Manifest.Version))
+	if !precheck.Conclude(older, request.Skip) {
+		return ownSummary, precheck.Refuse(append(checks, older...))
+	}
+
 	if skipsFailingMember(v, checks, run.Rules.Rollout) {
 		// This member fails a check, but the fleet can upgrade without it. A summary with a run ID would count as
 		// passed, so return only the version. The run then checks this member again, and skips it.
@@ -55,7 +64,7 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 	}
 
 	// Add the checks of all members that take part.
-	members := v.Without(request.Forget).Members
+	members := participants.Members
 	checks = append(checks, o.peers.CheckReady(ctx, members, request.Skip)...)
 
 	certificates := o.peers.CheckCertificates(ctx, members, o.longestRun(v))

@@ -8,29 +8,29 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// checkOlder returns a warning if version next is older than a running version, or than the fleet's data requires. The
-// release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
-func checkOlder(v *decide.View, report CheckReport, next string) []Check {
-	warning := func(memberID, title string) []Check {
+// checkOlder returns a failed check if version next is older than a running version, or than the fleet's data requires.
+// The release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
+func checkOlder(v *decide.View, next string) []Check {
+	failure := func(memberID, title string) []Check {
 		return []Check{{
 			ID:        api.CheckOlder,
 			Member:    memberID,
-			Severity:  Warning,
+			Severity:  Blocker,
 			Skippable: true,
 			Result:    Fail,
 			At:        v.Now,
 			Title:     title,
 			Why:       "an older binary may not read the data of a newer one",
-			Fix:       Fix{Text: "continue only if you intend to downgrade"},
+			Fix:       Fix{Text: "use a newer release, or add --skip-check archive-older if you intend to downgrade"},
 		}}
 	}
 
-	members := append([]MemberBrief{{ID: v.Self, Version: report.Version}}, report.Members...)
+	members := appendMemberBriefs([]MemberBrief{{ID: v.Self, Version: v.Local.Version}}, v)
 	if newest := newestMemberAbove(members, next); newest.Version != "" {
-		return warning(newest.ID, fmt.Sprintf("%s is older than %s, which is running.", next, newest.Version))
+		return failure(newest.ID, fmt.Sprintf("%s is older than %s, which is running.", next, newest.Version))
 	}
 	if needed := v.Run.Fleet.Oldest; needed != "" && isOlder(next, needed) {
-		return warning(v.Self, fmt.Sprintf("%s is older than %s, which the shared data need.", next, needed))
+		return failure(v.Self, fmt.Sprintf("%s is older than %s, which the shared data need.", next, needed))
 	}
 	return nil
 }

@@ -7,11 +7,12 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A release older than the running version is accepted with a warning, even on a machine that was never upgraded.
+// A release older than the running version is refused unless the operator skips that check, even on a machine that was never upgraded.
 func TestOlderRelease(t *testing.T) {
 	for version, older := range map[string]bool{"1.1.0": true, "1.2.0": false, "1.3.0": false} {
 		InBubble(t, version, func(t *testing.T) {
@@ -23,7 +24,7 @@ func TestOlderRelease(t *testing.T) {
 			defer p.End()
 			Stage(t, p, version)
 			report, err := p.Check(t.Context(), CheckOptions{})
-			if err != nil || !report.Ready {
+			if err != nil || report.Ready == older {
 				t.Fatalf("%+v, %v", report, err)
 			}
 			plan, err := p.Plan(t.Context(), CheckOptions{})
@@ -40,6 +41,15 @@ func TestOlderRelease(t *testing.T) {
 			if report, err = p.Check(t.Context(), opt); err != nil || older &&
 				CheckOf(report.Checks, "m1", "archive-older").Result != Skipped {
 				t.Errorf("skipped: %+v, %v", report.Checks, err)
+			}
+			if older {
+				_, err := p.Start(t.Context(), StartOptions{})
+				if refusal := RefusedFor(t, err, reasons.PrerequisiteFailed); refusal.Checks[0].ID != "archive-older" {
+					t.Errorf("start: %v", err)
+				}
+			}
+			if _, err := p.Start(t.Context(), StartOptions{Skip: opt.Skip}); err != nil {
+				t.Errorf("start with the check skipped: %v", err)
 			}
 			synctest.Wait()
 		})

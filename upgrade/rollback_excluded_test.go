@@ -73,7 +73,7 @@ func TestRollbackAfterExcludedMemberReturns(t *testing.T) {
 func TestRollbackAfterPartialDowngrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
-		f.UpgradePartly("1.0.0")
+		f.UpgradePartly("1.0.0", "archive-older")
 		f.RollsBack("m1", upgrade.RollbackOptions{To: "1.1.0"})
 		if got := f.Versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
 			t.Errorf("the members run %s", got)

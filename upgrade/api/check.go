@@ -38,7 +38,7 @@ const (
 	CheckCounter   = "archive-counter"   // the release counter is high enough for this machine
 	CheckExpiry    = "archive-expiry"    // the archive has not expired
 	CheckContents  = "archive-contents"  // the archive has acceptable contents
-	CheckOlder     = "archive-older"     // warns if the release is older than the running version
+	CheckOlder     = "archive-older"     // the release is not older than a running version
 
 	CheckIdle  = "run-in-progress" // no other run or rolling restart is in progress
 	CheckAlarm = "canary-alarm"    // warns if there is an alarm of any source

@@ -55,14 +55,14 @@ func (f *Cluster) MustUpgrade(version string) {
 }
 
 // UpgradePartly starts an upgrade to version and cancels it during the turn of m2, which keeps the new version.
-func (f *Cluster) UpgradePartly(version string) {
+func (f *Cluster) UpgradePartly(version string, skip ...string) {
 	f.T.Helper()
 	f.Sim.Lead("m1")
 	Stage(f.T, f.At("m1"), version)
 	f.Once(InState("m2", tracking.Rejoining), func() {
 		go f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{})
 	})
-	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{})
+	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{Skip: skip})
 	f.Must(err)
 	f.AwaitRemoved()
 	synctest.Wait()
