@@ -119,6 +119,7 @@
 //	features                      the optional features of the library, and which of them a binary has
 //	linger                        the hooks between a hand-over and the engine
 //	socketcontrol                 the engine's access to long requests, warm-ups and cut children
+//	deferred                      running the deferred calls of main before a restart
 //	steady                        the age of stored timestamps, despite steps of the clock
 //	sched                         leaving processor time to the application; spare threads
 //	startup                       arguments, environment and directory of the next binary

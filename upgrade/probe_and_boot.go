@@ -106,6 +106,8 @@ type Started struct {
 	guard *guard.Started // nil in a struct literal, until ensureGuard is called
 	data  *datafiles.Set // nil unless package datacopy keeps copies of the data
 	fleet func() Fleet   // nil unless InFleet was called
+
+	runDeferred func(context.Context) error // see SetDeferredCalls
 }
 
 // A Process tells [BootAt] how a server is restarted and when it has died. It is for simulated servers, and for servers

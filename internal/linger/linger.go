@@ -44,6 +44,9 @@ type Hooks struct {
 	// StopServers calls the stop functions of the application's servers together, without waiting for them.
 	StopServers func(context.Context)
 
+	// SignalledItself reports whether this process has sent itself SIGTERM, which is no request to stop early.
+	SignalledItself func() bool
+
 	// End is called right before the process exits. cut describes the work that it has not finished, if any.
 	End func(cut string)
 }

@@ -61,14 +61,26 @@ func MarkStops(path string, mark byte) {
 	wrapHandler(syscall.SIGINT)
 }
 
-// wrapHandler installs the marking handler in front of the current handler of sig, if there is one. It does so only
-// once: a C library may have put its own handler in front since, and the two would then call each other.
+// PauseMarks turns marking off until resume is called.
+func PauseMarks() (resume func()) {
+	path := stops.path.Swap(nil)
+	return func() { stops.path.CompareAndSwap(nil, path) }
+}
+
+// wrapHandler installs the marking handler in front of the current handler of sig, if there is one.
 func wrapHandler(sig syscall.Signal) {
 	var current action
-	if stops.next[sig] != 0 || set(sig, nil, &current) != nil {
+	if set(sig, nil, &current) != nil {
 		return
 	}
 	if current.handler == defaultHandler || current.handler == ignoreHandler {
+		return
+	}
+
+	// The runtime installs its handler again after signal.Ignore and signal.Notify, and that is wrapped again. Any other
+	// handler may be that of a C library which calls the marking handler, and the two would then call each other.
+	wrappedBefore := stops.next[sig] != 0
+	if wrappedBefore && current.handler != stops.next[sig] {
 		return
 	}
 

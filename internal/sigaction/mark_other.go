@@ -4,3 +4,6 @@ package sigaction
 
 // MarkStops does nothing on this platform.
 func MarkStops(path string, mark byte) {}
+
+// PauseMarks does nothing on this platform.
+func PauseMarks() (resume func()) { return func() {} }

@@ -41,6 +41,9 @@ type Control interface {
 	// returns false if ctx ends first. It polls, at first without pauses, so that it also sees a brief connection.
 	AwaitSelfConnection(ctx context.Context) bool
 
+	// ProtectSocketFiles restores the file of a Unix socket that is removed before end is called.
+	ProtectSocketFiles() (end func())
+
 	// SetLimits replaces those settings of the sockets, or changes nothing if they are invalid. Call it before the
 	// first client is accepted.
 	SetLimits(Limits) error

@@ -10,14 +10,22 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/deferred"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // A framework holds the channels by which Main and Run each learn that the other has ended.
 type framework struct {
 	returned chan struct{} // closed when the function that Main runs has returned
+	err      error         // its result, once returned is closed
 	result   chan error    // receives the result of Run
+
+	deferred *deferred.Calls // those of the caller of Main
 }
+
+// frameworkGrace is how long a restart waits for the function that Main runs to return. Clients wait meanwhile, and
+// some frameworks never return.
+const frameworkGrace = time.Second
 
 // Main runs start, the main function of a framework, such as the Execute method of a cobra command. Where the framework
 // begins to serve, call [Server.Listen] and then [Server.Start]. Main returns the errors of start and of [Server.Run].
@@ -26,9 +34,11 @@ type framework struct {
 // returns at any other time, Main stops Run and waits for it. If Run fails, Main returns immediately. If a signal stops
 // Run, Main waits up to [Config.ShutdownTimeout] for start.
 //
+// Unless Upgrade.Stop is set, a restart gives start a second to return, and then runs the deferred calls of main.
+//
 // With [Config.Data], call [Server.Boot] yourself before the framework opens the data.
 func (s *Server) Main(start func() error) error {
-	f := &framework{returned: make(chan struct{}), result: make(chan error, 1)}
+	f := &framework{returned: make(chan struct{}), result: make(chan error, 1), deferred: s.service.NewDeferredCalls()}
 	s.mu.Lock()
 	calledTooLate := s.running
 	s.framework = f
@@ -37,16 +47,28 @@ func (s *Server) Main(start func() error) error {
 		return errors.New("daemon: Run was called before Main; call Start from the function that Main runs")
 	}
 
-	var startErr error // valid once f.returned is closed
 	go func() {
 		defer close(f.returned)
-		startErr = start()
+		f.err = start()
 	}()
 
-	// Wait until either the framework or Run has returned.
+	// In a restart, this precedes the deferred calls of main, which may close what the framework uses.
+	defer func() {
+		if f.deferred.Restarting() {
+			select {
+			case <-f.returned:
+			case <-time.After(frameworkGrace):
+			}
+		}
+	}()
+	return f.deferred.Park(func() error { return s.awaitFramework(f) })
+}
+
+// awaitFramework waits until the framework and Run have returned, and returns the result of Main.
+func (s *Server) awaitFramework(f *framework) error {
 	select {
 	case <-f.returned:
-		return s.afterFramework(f, startErr)
+		return s.afterFramework(f)
 	case runErr := <-f.result:
 		if runErr != nil {
 			return runErr
@@ -56,15 +78,15 @@ func (s *Server) Main(start func() error) error {
 	// Run has returned nil first, which means that a signal has stopped it. Give the framework time to return too.
 	select {
 	case <-f.returned:
-		return startErr
+		return f.err
 	case <-time.After(s.settings().ShutdownLimit()):
 		return nil
 	}
 }
 
-// afterFramework completes Main if the framework has returned startErr before Run has. It waits for Run, if that was
+// afterFramework completes Main if the framework has returned before Run has. It waits for Run, if that was
 // started.
-func (s *Server) afterFramework(f *framework, startErr error) error {
+func (s *Server) afterFramework(f *framework) error {
 	if s.shuttingDown() && s.service.InHealthDelay(s.settings()) {
 		s.Upgrade.Logger.Warn("the framework returned before the Health route had answered 503 for HealthDelay; " +
 			"call AwaitDrain before the framework closes its port or database")
@@ -78,9 +100,9 @@ func (s *Server) afterFramework(f *framework, startErr error) error {
 	running := s.running
 	s.mu.Unlock()
 	if !running {
-		return startErr
+		return f.err
 	}
-	return errors.Join(startErr, <-f.result)
+	return errors.Join(f.err, <-f.result)
 }
 
 // Start calls [Server.Run] in the background, for a framework that runs its own server under [Server.Main]. Main
@@ -97,7 +119,7 @@ func (s *Server) Start() error {
 	if err != nil {
 		return err
 	}
-	go s.run(context.Background(), f)
+	go s.run(context.Background(), f, f.deferred)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/deferred"
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
 )
 
@@ -124,14 +125,16 @@ func (a *addedServer) preventStart() bool {
 // return before it does. If a framework owns main, see [Server.Main].
 //
 // On SIGTERM or SIGINT, or when ctx is done, Run calls the stop functions and returns their errors; a timeout is only
-// logged. It does not return in a restart, unless no binary could be started. If it returns an error, exit with a
-// nonzero status.
+// logged. If it returns an error, exit with a nonzero status.
+//
+// Run does not return in a restart. If main's goroutine has called it, and Upgrade.Stop is not set, the restart runs
+// that goroutine's deferred calls after the stop functions. Statements that follow the call do not run.
 func (s *Server) Run(ctx context.Context) error {
 	framework, err := s.begin()
 	if err != nil {
 		return err
 	}
-	return s.run(ctx, framework)
+	return s.run(ctx, framework, s.service.NewDeferredCalls())
 }
 
 // begin marks the server as running, and fails if it already is. If the application runs under Main, it returns the
@@ -148,8 +151,8 @@ func (s *Server) begin() (*framework, error) {
 }
 
 // run implements Run and Start. It connects the registered stop functions to both restart and shutdown, and then
-// serves. framework is nil unless Main is in use.
-func (s *Server) run(ctx context.Context, framework *framework) (err error) {
+// serves. framework is nil unless Main is in use. calls are those of the goroutine that waits for the result.
+func (s *Server) run(ctx context.Context, framework *framework, calls *deferred.Calls) (err error) {
 	ctx, unregister := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer unregister()
 
@@ -168,6 +171,8 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 		return err
 	}
 	config := s.settings()
+	config.UseDeferredCalls(calls)
+	config.Deferred.CatchStopSignals()
 	if err := s.cluster.Attach(config, &app); err != nil {
 		return err
 	}

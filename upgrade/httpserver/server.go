@@ -35,6 +35,8 @@ type Server struct {
 
 	service service.Service
 	cluster service.ClusterSlot
+
+	handlesSignals bool // the context of Serve ends at SIGTERM and SIGINT
 }
 
 // settings returns a copy of the server's current public fields, for package service.
@@ -156,6 +158,9 @@ func (s *Server) CatchUp(ctx context.Context) error {
 //
 // ListenAndServe returns nil when SIGTERM, SIGINT or an upgrade has stopped the server. It also returns nil as soon as
 // you call srv.Shutdown or srv.Close, unless that is part of a restart.
+//
+// In a restart it does not return. If main's goroutine has called it, and there is no Stop hook, the restart runs that
+// goroutine's deferred calls instead. Statements that follow the call do not run.
 func (s *Server) ListenAndServe(srv *http.Server) error {
 	return s.listen(cmp.Or(srv.Addr, ":http"), func(ctx context.Context, l net.Listener) error {
 		return s.Serve(ctx, srv, l)
@@ -175,6 +180,8 @@ func (s *Server) ListenAndServeTLS(srv *http.Server, certFile, keyFile string) e
 func (s *Server) listen(addr string, serve func(context.Context, net.Listener) error) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	s.handlesSignals = true
+
 	if err := s.ensureBooted(); err != nil {
 		return err
 	}
@@ -260,6 +267,10 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 		return err
 	}
 	config := s.settings()
+	config.UseDeferredCalls(s.service.NewDeferredCalls())
+	if s.handlesSignals {
+		config.Deferred.CatchStopSignals()
+	}
 
 	// The routes can be added only once the engine exists.
 	addRoutes := func(o *upgrade.Orchestrator) error {
@@ -296,9 +307,19 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 		Mount:    addRoutes,
 		Servers:  []func() error{serveClients},
 		Shutdown: shutdown,
+
+		BeforeDeferred: func() { beginShutdown(srv) },
 	}
 	if err := s.cluster.Attach(config, &app); err != nil {
 		return err
 	}
 	return s.service.Run(ctx, config, app)
+}
+
+// beginShutdown shuts down the drained srv, so that it calls the functions of its RegisterOnShutdown. It does not wait
+// for the requests that the drain has given up on.
+func beginShutdown(srv *http.Server) {
+	expired, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = srv.Shutdown(expired)
 }

@@ -28,6 +28,7 @@ func (c control) Draining() <-chan struct{}       { return c.s.drainingChannel()
 func (c control) CutChildren() string             { return c.s.cutChildren() }
 func (c control) DeferAccepting() <-chan struct{} { return c.s.deferAccepting() }
 func (c control) Deferred() bool                  { return c.s.isDeferred() }
+func (c control) ProtectSocketFiles() func()      { return c.s.protectSocketFiles() }
 
 func (c control) AwaitSelfConnection(ctx context.Context) bool { return c.s.awaitSelfConnection(ctx) }
 

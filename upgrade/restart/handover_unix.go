@@ -458,6 +458,9 @@ func (h *handOver) yieldMainProcess() {
 	notified, _ := sdNotify(msg)
 	go func() {
 		<-signals
+		if own := h.hooks.SignalledItself; own != nil && own() {
+			<-signals
+		}
 		h.requestStop(errors.New("it was asked to stop"))
 		if notified { // the server may have crashed, and systemd restarts it only after all its processes exit
 			h.hurry()

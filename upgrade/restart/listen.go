@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -37,6 +38,9 @@ func (k key) String() string {
 	}
 	return k.Network + " " + k.Addr
 }
+
+// hasPath reports whether k names a Unix socket in the file system.
+func (k key) hasPath() bool { return strings.HasPrefix(k.Network, "unix") && !isAbstract(k.Addr) }
 
 // A heldFile is a socket or file that was handed to the application.
 type heldFile struct {
@@ -220,6 +224,10 @@ func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 // one, it calls open. It records the socket's origin in held.
 func inheritOrOpen[T any](ctx context.Context, s *Sockets, held *heldFile,
 	convert func(*os.File) (T, error), open func() (T, error)) (socket T, err error) {
+	if held.hasPath() {
+		endProtection(held.Addr)
+	}
+
 	held.from, err = s.claim(ctx, held.key)
 	if err != nil {
 		return socket, fmt.Errorf("%v: %w", held.key, err)

@@ -56,6 +56,10 @@ func (s *Sockets) awaitParent(parent *parentProcess) {
 	// The rest is the report in JSON, and ends when the process exits. Peek has left msgReleased in front of it, which
 	// is harmless: that byte is white space.
 	rest, _ := io.ReadAll(link) // an error also means that the process has exited
+	for _, path := range s.socketPaths() {
+		endProtection(path)
+	}
+
 	var report Report
 	reported := json.Unmarshal(rest, &report) == nil
 	if parent.child { // this process was the child of the old one, and now gets a new parent

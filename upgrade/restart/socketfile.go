@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 )
 
@@ -24,7 +23,7 @@ type fileID struct {
 // socketFileOf returns the file of the socket that was just bound or inherited for k, or nil
 // if it has none.
 func socketFileOf(k key) *socketFile {
-	if !strings.HasPrefix(k.Network, "unix") || isAbstract(k.Addr) {
+	if !k.hasPath() {
 		return nil
 	}
 	path, err := filepath.Abs(k.Addr)

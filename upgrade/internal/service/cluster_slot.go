@@ -43,6 +43,7 @@ func (cs *ClusterSlot) Attach(c *Config, app *App) error {
 	c.Upgrade.Tracking = cmp.Or(c.Upgrade.Tracking, cs.slot.Tracking)
 	c.Upgrade.PeerClient = cmp.Or(c.Upgrade.PeerClient, cs.slot.PeerClient)
 	if cs.stop != nil {
+		// The backend's state machine may use the stores that the application's hook closes.
 		c.Upgrade.Stop = stopInOrder(cs.stop, c.Upgrade.Stop)
 	}
 	if cs.slot.Reread != nil {
@@ -51,14 +52,13 @@ func (cs *ClusterSlot) Attach(c *Config, app *App) error {
 	return nil
 }
 
-// stopInOrder returns a Stop hook that stops the backend first, because its state machine may use the stores that the
-// application's hook closes. That hook may be nil.
-func stopInOrder(stopBackend, stopApp func(context.Context) error) func(context.Context) error {
-	if stopApp == nil {
-		return stopBackend
+// stopInOrder returns a Stop hook that calls first, and then second unless that is nil.
+func stopInOrder(first, second func(context.Context) error) func(context.Context) error {
+	if second == nil {
+		return first
 	}
 	return func(ctx context.Context) error {
-		backendErr := stopBackend(ctx)
-		return errors.Join(backendErr, stopApp(ctx))
+		firstErr := first(ctx)
+		return errors.Join(firstErr, second(ctx))
 	}
 }

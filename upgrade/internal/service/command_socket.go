@@ -75,15 +75,10 @@ type pausable interface{ AcceptMeanwhile() (end func()) }
 // slowStop is how long the Stop hook may run before the command socket accepts again.
 const slowStop = time.Second
 
-// answerDuringStop wraps u.Stop so that the command socket accepts again while the hook runs for longer than slowStop.
-// The drain has paused that socket, so operators could otherwise not query a server that is slow to stop.
-func (r *running) answerDuringStop(u *upgrade.Config) {
-	stop := u.Stop
-	if stop == nil {
-		return
-	}
-
-	u.Stop = func(ctx context.Context) error {
+// answerDuring wraps stop, which stops the application, so that the command socket accepts again if that takes longer
+// than slowStop. The drain has paused that socket, so operators could otherwise not query a server that is slow to stop.
+func (r *running) answerDuring(stop func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
 		stopping, stopReturned := context.WithCancel(context.Background())
 		var answering sync.WaitGroup
 		defer answering.Wait()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/deferred"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
@@ -43,6 +44,10 @@ type Config struct {
 	// Boot sets these, and Upgrade.Logger if that is nil.
 	Started *upgrade.Started
 	Sockets *restart.Sockets
+
+	// UseDeferredCalls sets these, unless the application has a Stop hook.
+	Deferred           *deferred.Calls
+	defaultStopTimeout bool
 }
 
 // defaultTimeout is the default of SyncTimeout and ShutdownTimeout.
@@ -140,9 +145,23 @@ func (s *Service) engineConfig(c *Config, url, dir string) (upgrade.Config, erro
 	s.defaultToSockets(c, &engine)
 
 	if s.data != nil {
-		s.data.Attach(&engine)
+		s.attachData(c, &engine)
 	}
 	return engine, nil
+}
+
+// attachData adds the hooks of the data copies to engine. They copy the data after its Stop hook, unless the deferred
+// calls of main still follow. The next binary then makes the copy.
+func (s *Service) attachData(c *Config, engine *upgrade.Config) {
+	if !c.Deferred.Runnable() {
+		s.data.Attach(engine)
+		return
+	}
+
+	stopServers := engine.Stop
+	engine.Stop = nil
+	s.data.Attach(engine)
+	engine.Stop = stopInOrder(engine.Stop, stopServers)
 }
 
 // defaultToSockets makes c.Sockets measure the traffic and drain the clients, whatever the restart method is, unless

@@ -19,8 +19,9 @@ type restarts struct {
 	steps int           // restart steps that have begun and were not undone
 	over  chan struct{} // closed when steps drops to 0; nil while it is 0
 
-	stopServers func(context.Context) // App.StopServers
-	serverEnded atomic.Bool           // a server of the application has returned
+	stopServers     func(context.Context) // App.StopServers
+	signalledItself func() bool           // see linger.Hooks
+	serverEnded     atomic.Bool           // a server of the application has returned
 }
 
 // track wraps the Drain, Stop and Restart hooks of c, so that r knows when a restart begins and when it is aborted. Run
@@ -52,6 +53,7 @@ func (r *restarts) trackRestartMethod(c *upgrade.Config) {
 		// If this process lingers after a hand-over, it must get no new requests from its servers or idle connections.
 		ctx = linger.With(ctx, func(hooks *linger.Hooks) {
 			hooks.StopServers = r.stopServers
+			hooks.SignalledItself = r.signalledItself
 			hooks.CloseIdle = true
 		})
 

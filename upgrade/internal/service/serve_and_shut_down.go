@@ -40,6 +40,9 @@ type App struct {
 
 	// StopServers stops the servers in the old process of a hand-over: see linger.Hooks. It may be nil.
 	StopServers func(context.Context)
+
+	// BeforeDeferred is called before a restart runs the deferred calls of main. It may be nil.
+	BeforeDeferred func()
 }
 
 // running holds the state of one call of Service.Run.
@@ -54,8 +57,16 @@ type running struct {
 }
 
 // Run runs the engine and the servers of app until ctx is done, which counts as a requested shutdown, or until one of
-// the servers returns. Boot must have been called.
+// the servers returns. Boot must have been called. Run does not return once a restart has run the deferred calls of main.
 func (s *Service) Run(ctx context.Context, c *Config, app App) error {
+	return c.Deferred.Park(func() error {
+		ctx, release := c.Deferred.Shield(ctx)
+		defer release()
+		return s.run(ctx, c, app)
+	})
+}
+
+func (s *Service) run(ctx context.Context, c *Config, app App) error {
 	s.Starting()
 	if s.peerServer != nil {
 		defer s.peerServer.Close() // members repeat their requests, and resume downloads elsewhere
@@ -94,6 +105,7 @@ func (s *Service) OnTrial(c *Config) bool { return c.Started.UpgradedFrom != "" 
 // first client is accepted.
 func (r *running) prepare(ctx context.Context) error {
 	c := r.c
+	r.connectDeferredCalls(ctx)
 	engineConfig, err := r.engineConfig(c, r.app.URL, r.dir)
 	if err != nil {
 		return err
@@ -148,10 +160,13 @@ func (r *running) wrapHooks(engine *upgrade.Config) {
 	if r.refusesOutdated.Load() {
 		c.Started.Outdated() // likewise
 	}
-	r.answerDuringStop(engine)
+	if engine.Stop != nil {
+		engine.Stop = r.answerDuring(engine.Stop)
+	}
 	r.answerWhileDrained(engine)
 
 	r.restarts.stopServers = r.app.StopServers
+	r.restarts.signalledItself = c.Deferred.SignalledItself
 	r.restarts.track(engine)
 
 	r.noteAcceptanceOnConfirm(engine)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/deferred"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/replica"
@@ -63,6 +64,8 @@ type Started struct {
 	noWayBack    atomic.Bool // NoWayBack has succeeded
 
 	barrier atomic.Pointer[barrier.Barrier]
+
+	Deferred atomic.Pointer[deferred.Calls] // those of main; nil if the application has a Stop hook
 
 	joining   atomic.Bool   // the process is in a fleet and has not used the record yet
 	unreached time.Duration // how long earlier starts of this trial were isolated

@@ -132,6 +132,10 @@ func (s *Started) logStop(why string) {
 // AskedToEnd records that the process is shutting down on request, so that its exit does not count as a crash. It
 // implements upgrade.Started.AskedToEnd.
 func (s *Started) AskedToEnd() {
+	if s.Deferred.Load().Restarting() {
+		return // the application takes the restart for a shutdown
+	}
+
 	s.ending.Store(true)
 	s.Watchdog.Over()
 	s.ExpectExit()

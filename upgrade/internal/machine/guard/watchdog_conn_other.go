@@ -38,3 +38,6 @@ func (*Started) interceptStop() func() { return func() {} }
 
 // stopWatchdog does nothing, because this platform has no watchdog process.
 func stopWatchdog(int) {}
+
+// ShareSockets does nothing.
+func (*WatchdogConn) ShareSockets() {}

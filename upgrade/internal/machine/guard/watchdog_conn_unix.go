@@ -143,6 +143,13 @@ func (c *WatchdogConn) Over() {
 	link.File.Close() // only now, so that the descriptor is not reused while it is being read
 }
 
+// ShareSockets gives the watchdog, if there is one, copies of the sockets.
+func (c *WatchdogConn) ShareSockets() {
+	if link := c.Get(); link != nil && link.Lend != nil {
+		_ = link.Lend(link.PID, FirstSocketFD, link.lend) // on failure, clients are refused after a crash
+	}
+}
+
 // Hand prepares for an exec: it gives the watchdog copies of the sockets, notifies it, and lets the next binary inherit
 // the link. Call undo if the exec fails.
 func (c *WatchdogConn) Hand() (undo func()) {
@@ -151,9 +158,7 @@ func (c *WatchdogConn) Hand() (undo func()) {
 		return func() {}
 	}
 
-	if link.Lend != nil {
-		_ = link.Lend(link.PID, FirstSocketFD, link.lend) // on failure, clients are refused after a crash
-	}
+	c.ShareSockets()
 	link.Say(MsgExec)
 
 	startup.Setenv(WatchdogEnv, fmt.Sprintf("%d:%d:%d", link.fd, link.PID, os.Getpid()))

@@ -81,6 +81,8 @@ type Machine struct {
 	Watched    func() bool // reports whether a watchdog will monitor the new binary; nil means no
 	NoHook     bool        // the application has no readiness check, so Ready only shows that it runs
 
+	SkipsDeferred bool // a restart runs neither the deferred calls of main nor a Stop hook
+
 	Start *StartLimits // nil omits the note on a failed start
 
 	Ready func(context.Context) error // checks that the server is healthy; nil omits that check

@@ -96,6 +96,11 @@ func (p Machine) restartEffects(ctx context.Context) finding {
 	}
 
 	var seen, todo []string
+	if p.SkipsDeferred {
+		seen = append(seen, "the deferred calls of main do not run, so whatever they save is lost")
+		todo = append(todo, "The application should call ListenAndServe or Run from main's goroutine, "+
+			"or do its clean-up in a Stop hook.")
+	}
 	for _, err := range p.Method.Warnings(ctx) {
 		seen = append(seen, err.Error())
 		text := "Check whether that is a problem for this server."

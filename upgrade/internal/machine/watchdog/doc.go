@@ -31,7 +31,8 @@
 //	serve, stuck        execs the new binary once more       exits: the new binary keeps running
 //	serve               exits: the binary was accepted       exits
 //
-// If the server died before the rename, the entry is also "serve", and the watchdog execs the old binary.
+// If the server died before the rename, the entry is also "serve", and the watchdog execs the old binary. If it died
+// between the rename and the exec, as in a deferred os.Exit, the new binary has not failed. It starts under a new watchdog.
 //
 // Before a rollback, a binary gets one second start, under a new watchdog, if its exit may not have been a fault: the
 // status is 0 or unknown, or a PID file names the server, which may have taken itself for another one.
@@ -77,7 +78,7 @@
 //
 // The watchdog holds the server's standard streams, and copies of its listeners and packet connections, but reads from
 // none. When the new binary dies, clients and datagrams therefore wait in the kernel instead of being refused. The
-// copies are sent after Stop, just before the exec, and omit sockets that the application closed before Stop. Locks are
+// copies are sent after Stop, before the deferred calls of main and the exec. They omit sockets that the application closed before Stop. Locks are
 // not shared.
 //
 // A socket held by the watchdog keeps its address in use, so the watchdog closes

@@ -105,6 +105,10 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	}
 
 	if found.Recovery() == journal.StartRollsBack {
+		if w.diedBeforeExec(started) {
+			w.log("the old binary has exited while it stopped; the watchdog starts the new one")
+			return w.startMonitored(started, why)
+		}
 		if !killed && w.deservesSecondStart(started) {
 			return w.startAgain(started, why)
 		}
@@ -120,6 +124,13 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	}
 	w.log("it " + why.Why + "; the watchdog starts the installed binary")
 	return w.execAfterFailure(started, why)
+}
+
+// diedBeforeExec reports whether the old binary has died after it installed the new one, for example in a deferred
+// call. The new binary has then never run.
+func (w *watchdog) diedBeforeExec(s *guard.Started) bool {
+	j := s.Journal.Now()
+	return !w.execed && !w.Second && j.Phase == journal.PhaseReplacing && j.Starts == 0 && j.Why == ""
 }
 
 // diedConfirmed reports whether found shows that the server was no longer on trial when it died.

@@ -37,20 +37,25 @@ func (w *watchdog) deservesSecondStart(s *guard.Started) bool {
 // startAgain gives the binary on trial a second start, under a new watchdog. failure describes how the first start has
 // ended. If startAgain returns, the result is this watchdog's exit status.
 func (w *watchdog) startAgain(s *guard.Started, failure journal.Failure) int {
-	config := w.Config
-	config.Second = true
-	nextWatchdog, err := Start(context.Background(), s, config)
-	if err != nil {
-		w.logError(fmt.Errorf("it gets no second start, for lack of a watchdog: %w", err))
-		w.Second = true // makes recoverServer roll back, rather than call startAgain once more
-		const killed = false
-		return w.recoverServer(failure, killed)
-	}
-
 	w.log("it " + failure.Why + "; the watchdog starts it once more, and rolls back if it exits again")
 
 	// The first start does not count toward the start limit. If this edit fails, it merely stays counted.
 	_ = s.Journal.Edit(func(j *journal.Journal) { j.Starts = max(0, j.Starts-1) })
+	return w.startMonitored(s, failure)
+}
+
+// startMonitored execs the binary on trial under a new watchdog. Without one, it rolls back with failure as the reason.
+// If startMonitored returns, the result is this watchdog's exit status.
+func (w *watchdog) startMonitored(s *guard.Started, failure journal.Failure) int {
+	config := w.Config
+	config.Second = true
+	nextWatchdog, err := Start(context.Background(), s, config)
+	if err != nil {
+		w.logError(fmt.Errorf("it is not started, for lack of a watchdog: %w", err))
+		w.Second = true // makes recoverServer roll back, rather than try once more
+		const killed = false
+		return w.recoverServer(failure, killed)
+	}
 
 	// The new watchdog needs the lent sockets too.
 	nextWatchdog.Lend = w.lent.lendOn

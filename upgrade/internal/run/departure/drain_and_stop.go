@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
@@ -62,6 +63,9 @@ type App struct {
 	Drain   func(context.Context) (undo func(), err error)
 	Stop    func(context.Context) error
 	Log     interface{ Warn(msg string, args ...any) }
+
+	Deferred    func(context.Context) error // runs the deferred calls of main; nil if a restart does not
+	ranDeferred atomic.Bool
 
 	BusyTimeout, DrainTimeout, StopTimeout, GraceTime time.Duration
 

@@ -133,7 +133,7 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 // requestPermission takes a lease for this drained member, and writes its request to restart to the record.
 func (r *Restarter) requestPermission(ctx context.Context, v *decide.View) error {
 	confirmLimit := r.c.Turn.ConfirmTimeout()
-	if r.c.App.StopsFirst() {
+	if r.c.App.StopsFirst() || r.c.App.DefersFirst() {
 		confirmLimit += r.c.App.StopTimeout
 	}
 
@@ -212,7 +212,9 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 
 	// If this member was ready until now, a failure after this restart must not count against a release that is baking.
 	undoExcuse := r.excuseNextStartIfReady()
-	err := r.c.Turn.Relaunch(ctx, standby, func() { r.stop(ctx) })
+	stop := func() { r.stop(ctx) }
+	noteCut := func(text string) { r.noteCut(ctx, text) }
+	err := r.c.Turn.Relaunch(ctx, standby, stop, noteCut)
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err // this process is shutting down, or cannot serve any more
 	}

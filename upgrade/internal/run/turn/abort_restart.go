@@ -32,8 +32,7 @@ func (t *Turn) abortRestart(ctx context.Context, v *decide.View, progress restar
 	}
 
 	saveErr := t.editJournal(recordFailure)
-	t.watchRestart(ctx)
-	if execErr := t.exec(ctx); execErr != nil {
+	if execErr := t.startStopped(ctx); execErr != nil {
 		err = errors.Join(err, saveErr, execErr)
 		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", err)}
 	}
@@ -85,13 +84,19 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 		"lease", t.c.RestartLease)
 	saveErr := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseClaimed })
 
-	t.watchRestart(ctx)
-	if execErr := t.exec(ctx); execErr != nil {
+	if execErr := t.startStopped(ctx); execErr != nil {
 		return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w",
 			errors.Join(execErr, saveErr))}
 	}
 	<-ctx.Done() // something else, such as a supervisor, stops this process
 	return nil
+}
+
+// startStopped starts the installed binary in place of this process, whose application is stopped.
+func (t *Turn) startStopped(ctx context.Context) error {
+	t.watchRestart(ctx)
+	t.Started.Journal.NoteCut(t.runDeferredCallsFirst(ctx))
+	return t.exec(ctx)
 }
 
 // markAborted returns the journal edit for an aborted restart, which makes the turn fail with why.

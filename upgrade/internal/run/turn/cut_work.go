@@ -14,7 +14,8 @@ const restartTimeout = 2 * time.Minute // longer than restart.Command waits
 // prepareRollbackData checks or restores the application's data just before a rollback target is installed (see
 // Data.beforeInstall). A check that hangs fails the rollback after RestartLease. A restore has no time limit.
 func (t *Turn) prepareRollbackData(ctx context.Context, v decide.View, stopErr error) error {
-	return t.Data.beforeInstall(ctx, &v, t.c.App.Restart.Overlaps, stopErr, t.c.RestartLease)
+	stillOpen := t.c.App.Restart.Overlaps || t.c.App.DefersFirst()
+	return t.Data.beforeInstall(ctx, &v, stillOpen, stopErr, t.c.RestartLease)
 }
 
 // forceRestart starts the installed rollback target by exec. It is the fallback if the restart method has not stopped

@@ -220,6 +220,15 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 	splitInstall *swap.HalfCommit) error {
 	handOver := t.c.App.Restart.Overlaps
 
+	// The deferred calls may exit the process. They follow the installation, so that the new binary starts even then.
+	t.Started.Journal.NoteCut(t.runDeferredCallsFirst(ctx))
+	if t.c.App.DefersFirst() {
+		progress.stopped = true
+	}
+	if ctx.Err() != nil && progress.stopped {
+		return nil // shutting down; the next start continues
+	}
+
 	// A hand-over blocks the control loop for the whole trial, which must not count as a stall.
 	t.Life.Idle()
 

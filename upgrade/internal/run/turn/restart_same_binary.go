@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -13,13 +17,23 @@ import (
 func (t *Turn) Startable(ctx context.Context, skip []string) error {
 	machine := t.c.Checker.machine(skip)
 	machine.Disabled = nil
-	return machine.Restartable(ctx)
+	if err := machine.Restartable(ctx); err != nil {
+		return err
+	}
+
+	// A deferred call may exit the process, which the supervisor must then start again.
+	mayExit := t.c.App.DefersFirst() && !cutoff.BeforeReboot(ctx)
+	if !mayExit || slices.Contains(skip, api.CheckRestartPolicy) {
+		return nil
+	}
+	return precheck.Refuse([]api.Check{machine.RunOne(ctx, api.CheckRestartPolicy)})
 }
 
 // Relaunch starts the binary at the server's path, for a rolling restart. It calls stop when the drained application
-// has to stop. In a hand-over, canceling standby gives up waiting for the new process. Unless the restart fails,
-// Relaunch returns nil once ctx is done. After any error except a *FatalError, this process can keep serving.
-func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
+// has to stop, and noteCut with any work of the deferred calls that was cut. In a hand-over, canceling standby gives up
+// waiting for the new process. Unless the restart fails, Relaunch returns nil once ctx is done. After any error except
+// a *FatalError, this process can keep serving.
+func (t *Turn) Relaunch(ctx, standby context.Context, stop func(), noteCut func(string)) error {
 	appStopped := t.c.App.StopsFirst()
 	if appStopped {
 		stop()
@@ -28,7 +42,7 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 		return nil
 	}
 
-	err := t.runRestartMethod(ctx, standby)
+	err := t.runRestartMethod(ctx, standby, noteCut)
 
 	// The restart method has succeeded, or the server is shutting down anyway.
 	if err == nil || ctx.Err() != nil {
@@ -38,7 +52,7 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 	}
 
 	// The restart has failed. This process serves on if its application runs, and it has reacquired what it released.
-	canServe := !appStopped && !errors.Is(err, restart.ErrNotReacquired)
+	canServe := !appStopped && !t.c.App.DefersFirst() && !errors.Is(err, restart.ErrNotReacquired)
 	if canServe {
 		t.Started.Watchdog.Over()
 		return err
@@ -49,13 +63,14 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func()) error {
 	if !appStopped {
 		stop()
 	}
+	noteCut(runDeferredCalls(ctx, t.Started, t.c.App))
 	err = errors.Join(err, t.Started.StartOver())
 	return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w", err)}
 }
 
 // runRestartMethod announces that this process is about to restart with the binary at its path, and calls the restart
 // method. In a hand-over, canceling standby gives up waiting for the new process.
-func (t *Turn) runRestartMethod(ctx, standby context.Context) error {
+func (t *Turn) runRestartMethod(ctx, standby context.Context, noteCut func(string)) error {
 	endWait := func() {}
 	if t.c.App.Restart.Overlaps {
 		endWait = t.announceWait()
@@ -63,6 +78,7 @@ func (t *Turn) runRestartMethod(ctx, standby context.Context) error {
 	t.Life.Idle()          // the control loop is not overdue, however long the restart takes
 	t.Started.ExpectExit() // the exit of this process is no crash
 	t.watchRestart(ctx)    // may start a watchdog
+	noteCut(t.runDeferredCallsFirst(ctx))
 
 	err := t.exec(standby)
 	endWait()

@@ -58,7 +58,7 @@ func (s *Shutdown) Register(started *guard.Started, back guard.RestoreFunc) {
 		Dead:        func(why error) { s.fatal <- why },
 		Drain:       s.drain,
 		Stop:        s.stop,
-		Stops:       s.app.Stop != nil,
+		Stops:       s.app.Stop != nil || s.app.Deferred != nil,
 	})
 }
 
@@ -117,8 +117,9 @@ func (s *Shutdown) drain(ctx context.Context) (undo func()) {
 	return leaving.Undo
 }
 
-// stop calls the application's Stop hook, if it has one, and records any aborted work in the journal.
+// stop calls the application's Stop hook or runs its deferred calls, and records any aborted work in the journal.
 func (s *Shutdown) stop(ctx context.Context) {
 	cut, _ := departure.New(s.app).Stop(ctx, departure.LocalRollback, nil)
 	s.started.Journal.NoteCut(cut)
+	s.started.Journal.NoteCut(runDeferredCalls(ctx, s.started, s.app))
 }
