@@ -61,6 +61,8 @@ type Config struct {
 	// undone, and must not remove the server from its cluster. Call your server's own Shutdown here: listeners and
 	// packet connections of [restart.Sockets] stay open for the next binary even if Stop closes them.
 	//
+	// With packages httpserver and daemon, Stop takes the place of main's deferred calls, which a restart otherwise runs.
+	//
 	// Stop is limited by StopTimeout. If it fails or times out, the run's result reports that work was cut. A rollback
 	// continues without a Stop that exceeds StopTimeout or would use up RestartLease.
 	//
@@ -302,12 +304,6 @@ type Config struct {
 
 	// # Installing the binary
 	//
-	// CleanEnv starts the next binary with exactly the environment that this process started with. Otherwise it also
-	// inherits variables that the server has set since. Set it if the server loads an .env file: loaders do not
-	// override existing variables, so the next binary would miss changes to that file. It applies to the whole process
-	// once New is called.
-	CleanEnv bool
-
 	// ProgramName is the binary's name in archives. It is needed only if that differs from both the name of the running
 	// file and the product. The server looks for its file name first, then ProgramName, then the product.
 	ProgramName string

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
@@ -92,9 +91,6 @@ func New(c Config) (*Orchestrator, error) {
 	}
 
 	// Apply the settings that concern the process and its files.
-	if c.CleanEnv {
-		startup.Clean()
-	}
 	started := c.Started.ensureGuard()
 	if c.Fleet == nil {
 		// Without a fleet's database, a packaged server records NoWayBack in StoreDir. UseDir fails if such a record

@@ -37,8 +37,7 @@ type Identity struct {
 // Probe also does the following:
 //
 //   - It records the arguments, environment, working directory and umask of the process. The next binary, a restored
-//     binary and the watchdog start with the same values, whatever the server changes later. [Config.CleanEnv]
-//     describes the one exception.
+//     binary and the watchdog start with the same values, whatever the server changes later.
 //   - If this binary is newly installed and on trial, Probe durably counts the start. A release is therefore rolled
 //     back even if it exits before [Boot], for example on a flag that it no longer knows. Only starts with the server's
 //     arguments count, not other commands of the same binary.

@@ -6,9 +6,8 @@
 // process. The watchdog gets an exact copy, and the journal stores the directory and umask for the put-back command.
 //
 //   - On Linux the initial environment is read from the kernel, so changes by init functions do not count.
-//   - Variables that the application has set are passed on, because applications may rely on that. When the library
-//     changes its own or the supervisor's variables, it also updates the recorded state, so stale values are never
-//     restored.
+//   - When the library changes its own or the supervisor's variables, it also updates the recorded state, so stale
+//     values are never restored.
 //   - Dropped privileges are detected, but never regained. Many servers can start without them, so a loss only causes a
 //     warning.
 package startup

@@ -25,52 +25,33 @@ func initialEnviron() []string {
 	return strings.FieldsFunc(string(b), func(r rune) bool { return r == 0 })
 }
 
-// Clean makes [Environ] ignore the environment variables that the application has set since the start. The next binary
-// then does not inherit them.
-func Clean() {
-	process.Lock()
-	defer process.Unlock()
-	process.clean = true
-}
-
-// Environ returns the environment for the next binary: the initial environment, plus the variables that the application
-// has set. A variable that the application has removed or emptied gets its initial value.
+// Environ returns the environment for the next binary: the initial one, with the library's own changes. Whatever the
+// application has set is left out, or a loader of .env files would never see a changed value.
 func Environ() []string {
 	process.Lock()
 	defer process.Unlock()
 	if process.start == nil {
 		return os.Environ()
 	}
-	return merge(process.env, os.Environ(), process.clean)
+	return withoutDuplicates(process.env)
 }
 
-// merge combines two environments: it starts from initial, and applies the additions and changes found in current.
-// If clean is set, it ignores current.
-func merge(initial, current []string, clean bool) []string {
-	env := []string{}
-	position := map[string]int{} // in env, by name
+// WithAdditions returns [Environ], and the variables that the application has added. It is for a probe, which cannot
+// load them itself, because it runs in another directory.
+func WithAdditions() []string { return withoutDuplicates(append(Environ(), os.Environ()...)) }
 
-	for _, entry := range initial {
+// withoutDuplicates returns a copy of env with only the first entry for each name, which is the one that os.Getenv finds.
+func withoutDuplicates(env []string) []string {
+	unique := []string{}
+	seen := map[string]bool{}
+	for _, entry := range env {
 		name, _, _ := strings.Cut(entry, "=")
-		if _, known := position[name]; !known { // the first of two duplicates wins, as in os.Getenv
-			position[name] = len(env)
-			env = append(env, entry)
+		if !seen[name] {
+			seen[name] = true
+			unique = append(unique, entry)
 		}
 	}
-	if clean {
-		return env
-	}
-
-	for _, entry := range current {
-		name, value, _ := strings.Cut(entry, "=")
-		if i, known := position[name]; !known {
-			position[name] = len(env)
-			env = append(env, entry)
-		} else if value != "" { // an emptied variable keeps its initial value, just as a removed one does
-			env[i] = entry
-		}
-	}
-	return env
+	return unique
 }
 
 // Getenv returns an environment variable of the library or a supervisor. It falls back to the initial environment, in

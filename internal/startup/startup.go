@@ -23,7 +23,6 @@ var process struct {
 	sync.Mutex
 	start   *Start // nil before Record
 	env     []string
-	clean   bool
 	foreign []int          // PIDs of children that the application has not started
 	hangUps chan os.Signal // nil unless CatchHangUp is in effect
 

@@ -146,30 +146,23 @@ func variables() {
 	Unsetenv("TAKEN")
 	Setenv("RENEWED", "new")
 	os.Setenv("OWN", "yes")
-	fmt.Println(Without(Environ(), role, "PWD", "SHLVL", "_"))
-	Clean()
+	os.Setenv("KEPT", "changed")
 	fmt.Println(Without(Environ(), role, "PWD", "SHLVL", "_"))
 }
 
-// The library can read its variables even if the application removes them. The next binary inherits only those that the
-// library has set again.
+// The library can read its variables even if the application removes them. The next binary gets the initial environment
+// with the library's changes, and without the application's.
 func TestOwnVariables(t *testing.T) {
-	want := "once old\n[RENEWED=new OWN=yes]\n[RENEWED=new]"
-	if got := play(t, "variables", "export TAKEN=once RENEWED=old"); got != want {
+	want := "once old\n[KEPT=first RENEWED=new]"
+	if got := play(t, "variables", "export KEPT=first TAKEN=once RENEWED=old"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 }
 
-func TestMerge(t *testing.T) {
-	initial := []string{"SAME=1", "REMOVED=1", "EMPTIED=1", "CHANGED=1", "TWICE=1", "TWICE=2", "no value"}
-	present := []string{"SAME=1", "EMPTIED=", "CHANGED=2", "ADDED=2", "EMPTY="}
-	for clean, want := range map[bool][]string{
-		false: {"SAME=1", "REMOVED=1", "EMPTIED=1", "CHANGED=2", "TWICE=1", "no value", "ADDED=2", "EMPTY="},
-		true:  {"SAME=1", "REMOVED=1", "EMPTIED=1", "CHANGED=1", "TWICE=1", "no value"},
-	} {
-		if diff := cmp.Diff(want, merge(initial, present, clean)); diff != "" {
-			t.Errorf("clean %v: %s", clean, diff)
-		}
+func TestFirstOfTwoVariablesWins(t *testing.T) {
+	got := withoutDuplicates([]string{"TWICE=1", "no value", "TWICE=2"})
+	if diff := cmp.Diff([]string{"TWICE=1", "no value"}, got); diff != "" {
+		t.Error(diff)
 	}
 }
 

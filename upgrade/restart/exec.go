@@ -12,10 +12,10 @@ import (
 // without sockets. Call [Sockets.Drain] first: requests that are still in flight are cut, and counted in the [Report].
 //
 // Restart returns only if it has failed. Nothing has changed then, and the drain's undo function resumes serving. The
-// new binary gets the current environment, and the arguments and directory with which this one was started, even if
-// os.Args or the working directory have changed since. If main begins with upgrade.Probe, it also gets the original
-// umask, and the variables that were removed since the start. Interval timers, such as that of a CPU profile, are
-// stopped. Child processes keep running. Deferred functions do not run.
+// new binary gets the arguments and directory with which this one was started, even if os.Args or the working directory
+// have changed since. If main begins with upgrade.Probe, it also gets the original environment and umask. Interval
+// timers, such as that of a CPU profile, are stopped. Child processes keep running. Restart itself runs no deferred
+// functions; packages httpserver and daemon do that before they call it.
 //
 // On Linux, SIGHUP, SIGUSR1 and SIGUSR2 are ignored until the new binary calls signal.Notify, because each would kill a
 // process that has no handler yet. SIGTERM and SIGINT stop it as usual. On other systems, signals act as on any

@@ -44,7 +44,6 @@ var habits = map[string]func(h *application){
 	"empties a secret":       func(*application) { secret(); os.Setenv("SECRET", "") },
 	"clears its environment": func(*application) { secret(); os.Clearenv() },
 	"loads an env file": func(h *application) {
-		h.Upgrade.CleanEnv = true
 		if os.Getenv("SETTING") == "" {
 			os.Setenv("SETTING", read("setting"))
 		}

@@ -63,7 +63,7 @@ var lives = []habitCase{
 	{name: "reads a file in init"},
 	{name: "loads an env file", setup: setting("old"), before: setting("new"), then: values("old", "new", "new")},
 	{name: "counts in a variable",
-		then: func(s *app, all []answer) { values("I", "II")(s, all[:2]) },
+		then: func(s *app, all []answer) { values("I", "I")(s, all[:2]) },
 		own:  without("SETTING=")},
 	{name: "hides its arguments"},
 	{name: "changes its directory", setup: func(s *app) { s.write("data/notes", "") }},

@@ -146,7 +146,7 @@ func TestPutBackEndsOnSIGTERM(t *testing.T) {
 	s.serves(previous)
 }
 
-func TestPackagedCleanEnv(t *testing.T) {
+func TestPackagedRestartRereadsEnvFile(t *testing.T) {
 	t.Parallel()
 	for _, way := range []string{fileCaps, hidepid} {
 		t.Run(way, func(t *testing.T) {

@@ -33,7 +33,6 @@ func (s *Service) Boot(c *Config) error {
 		c.Upgrade.Logger = hclog.Default().Named("upgrade")
 	}
 	s.log.set(c.Upgrade.Logger)
-	c.cleanEnv()
 
 	// The barrier in the upgrade directory keeps a binary from starting on data that it cannot use. Prefer the barrier
 	// that the old process has passed on, and pass it on in turn.

@@ -5,7 +5,6 @@ import (
 	"os"
 
 	"github.com/leaderlast/leaderlast/internal/features"
-	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -14,18 +13,9 @@ import (
 // Begin does the work of the first line of main. If this process was started as a probe, a watchdog or an operator's
 // command, it performs that role and does not return.
 func (c *Config) Begin() {
-	c.cleanEnv()
 	guard.AnswerProbe(guard.Identity(c.identity()), c.probeSettings, features.OfBinaries()...)
 	upgrade.Probe(c.identity())
 	if len(os.Args) > 1 && os.Args[1] == "upgrade" {
 		os.Exit(upgradecmd.Execute(context.Background(), c.rootCommand())) // the commands handle signals themselves
-	}
-}
-
-// cleanEnv applies Upgrade.CleanEnv, which makes later restarts use the server's original environment. It does so
-// before the engine exists, because Begin and Boot may already roll back.
-func (c *Config) cleanEnv() {
-	if c.Upgrade.CleanEnv {
-		startup.Clean()
 	}
 }

@@ -118,7 +118,7 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 		return Answer{Answer: a}, err
 	}
 
-	env := startup.Without(startup.Environ(), probeEnv, WatchdogEnv, WaitsEnv, BegunEnv,
+	env := startup.Without(startup.WithAdditions(), probeEnv, WatchdogEnv, WaitsEnv, BegunEnv,
 		"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES")
 	a, err := ask(ctx, path, rootDir(), env, limit)
 

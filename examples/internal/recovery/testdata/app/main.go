@@ -85,7 +85,6 @@ func main() {
 	if _, err := os.Stat("unready.conf"); err == nil {
 		self.Upgrade.Ready = func(context.Context) error { return errors.New("a bad setting") }
 	}
-	self.Upgrade.CleanEnv = noSetting == nil
 	self.Upgrade.MinHealthy, _ = time.ParseDuration(os.Getenv("MIN_HEALTHY"))
 	self.Upgrade.ConfirmTimeout, _ = time.ParseDuration(os.Getenv("CONFIRM"))
 	self.Restart = restart.Config{LameDuck: -1, DrainBound: 2 * time.Second}
