@@ -14,6 +14,8 @@ import (
 	"sync"
 
 	"github.com/spf13/afero"
+
+	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
 // A Dir is a [Store] that keeps blobs as files in a directory. Several processes may share the directory.
@@ -47,7 +49,7 @@ func NewDir(fsys afero.Fs, path string) (*Dir, error) {
 
 	d := &Dir{fsys: fsys, path: path}
 	for _, dir := range []string{path, d.blobs(), d.tmp()} {
-		if err := fsys.MkdirAll(dir, 0o700); err != nil {
+		if err := d.mkdirAll(dir); err != nil {
 			return nil, fmt.Errorf("archive: make store: %w", err)
 		}
 	}
@@ -82,6 +84,14 @@ func (d *Dir) LocalPath() string {
 		return d.path
 	}
 	return ""
+}
+
+// mkdirAll creates dir and its parents, unless they exist.
+func (d *Dir) mkdirAll(dir string) error {
+	if d.LocalPath() != "" {
+		return durable.MkdirAll(dir)
+	}
+	return d.fsys.MkdirAll(dir, 0o700)
 }
 
 // blobs returns the directory that holds the complete files, which are named by their digest.

@@ -122,11 +122,14 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 		temp = d.newTempPath()
 		f, err = d.fsys.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if try == 0 && errors.Is(err, fs.ErrNotExist) {
-			_ = d.fsys.Mkdir(d.tmp(), 0o700) // a cleaner of old files may have removed the empty directory
+			_ = d.mkdirAll(d.tmp()) // a cleaner of old files may have removed the empty directory
 			continue
 		}
 		if err != nil {
 			return nil, "", false, err
+		}
+		if d.LocalPath() != "" {
+			durable.Disown(temp)
 		}
 
 		// A Sweep may find the new file before it is locked. The file is usable only if that has not happened.
@@ -188,10 +191,7 @@ func (d *Dir) publish(temp string, digest Digest) error {
 // makeShardDir creates dir, the directory of a blob, unless it exists. It also recreates the parent, which a cleaner of
 // old files may have removed while it was empty.
 func (d *Dir) makeShardDir(dir string) error {
-	err := d.fsys.Mkdir(dir, 0o700)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = d.fsys.MkdirAll(dir, 0o700)
-	}
+	err := d.mkdirAll(dir)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}

@@ -17,6 +17,8 @@ func lockFile(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	durable.Disown(path)
+
 	err = durable.Flock(f)
 	if errors.Is(err, durable.ErrLocked) {
 		err = fmt.Errorf("%w: %s is locked", ErrLocked, path)

@@ -17,8 +17,9 @@ const tempMark = ".tmp-"
 // WriteFile atomically creates or replaces the file at path. After a crash at any point, path holds either the complete
 // old content or all of data. Once WriteFile has returned nil, the new content also survives a power loss.
 //
-// The new file has the mode perm (before the umask) and belongs to the user of the process. A symbolic link at path is
-// replaced, not followed. Concurrent writers never mix their contents; the last rename wins.
+// The new file has the mode perm (before the umask) and belongs to the user of the process. Root gives it to the owner
+// of the old file or of the directory: see [Disown]. A symbolic link at path is replaced, not followed. Concurrent
+// writers never mix their contents; the last rename wins.
 //
 // After an error, path still holds the old content, unless the error wraps [ErrUnsynced]. The temporary file is
 // removed; use [SweepTemps] for those left by a crash. A failed fsync is not retried, because the kernel may drop the
@@ -29,6 +30,7 @@ func WriteFile(path string, data []byte, perm fs.FileMode) error {
 		return fmt.Errorf("durable: write %s: %w", path, err)
 	}
 
+	disown(f.Name(), path)
 	err = writeAndClose(f, data)
 	if err == nil {
 		err = renameSynced(os.Rename, f.Name(), path)

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -167,6 +168,7 @@ func (c *commandSocket) listen(ctx context.Context) {
 	if l, ok := c.listener.(interface{ MarkForCommands() }); ok {
 		l.MarkForCommands()
 	}
+	durable.Disown(c.path())
 	c.file, _ = os.Stat(c.path())
 	c.failure = ""
 }

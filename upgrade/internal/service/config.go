@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/deferred"
+	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
@@ -96,7 +97,7 @@ const (
 
 // makeDir creates the upgrade directory. Unless NoSocket is set, it fails if other users can access the directory.
 func (c *Config) makeDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir); err != nil {
 		return c.errorf("create the upgrade directory: %w", err)
 	}
 	info, err := os.Stat(dir)

@@ -79,6 +79,7 @@ func TakeExit(p binfile.Program) Exit {
 	f, err := openOwn(binfile.OutputPath(p), os.O_RDWR)
 	if err != nil && supported {
 		f, err = os.OpenFile(binfile.OutputPath(p), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+		durable.Disown(binfile.OutputPath(p))
 	}
 	if err != nil {
 		return ExitUnknown

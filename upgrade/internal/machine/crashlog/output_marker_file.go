@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
@@ -57,6 +58,7 @@ func (t Trace) Create(next features.Binary) {
 	if err != nil {
 		return
 	}
+	durable.Disown(f.Name())
 	defer f.Close()
 	header{Run: t.Run, From: now()}.write(f)
 }

@@ -28,6 +28,7 @@ func (s *Started) WatchApply(on bool) {
 			return
 		}
 		s.applying.Store(created)
+		durable.Disown(path)
 
 	case !on && file != nil:
 		s.applying.Store(nil)

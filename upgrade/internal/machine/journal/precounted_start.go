@@ -47,6 +47,7 @@ func (s *Store) Precount() {
 	if err != nil {
 		return
 	}
+	durable.Disown(temp)
 
 	_, err = file.Write(data)
 	err = errors.Join(err, file.Sync(), file.Close())

@@ -49,6 +49,7 @@ func Create(p binfile.Program, e Entry) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	durable.Disown(f.Name())
 	if err := errors.Join(durable.Flock(f), e.Write(f)); err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}

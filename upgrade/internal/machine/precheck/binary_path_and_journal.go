@@ -35,6 +35,11 @@ func (p Machine) journal(context.Context) finding {
 	if p.Program.Path != "" { // the path is empty if the check describes another member
 		command = sysinfo.ShellLine("cat", binfile.JournalPath(p.Program))
 	}
+	if command != "" && errors.Is(p.Journal, fs.ErrPermission) {
+		return fails("The journal next to the binary cannot be read.", p.Journal.Error(),
+			"Give it to the server's user, like any other file that a start as root has left, and restart the server.",
+			sysinfo.ShellLine("sudo", "chown", sysinfo.UserName(os.Geteuid()), binfile.JournalPath(p.Program)))
+	}
 	return fails("The journal next to the binary cannot be read.", p.Journal.Error(),
 		"Repair it or move it away, then restart the server. Without the journal the server no longer refuses "+
 			"releases older than the newest one installed here, or unsigned ones where those are allowed.",

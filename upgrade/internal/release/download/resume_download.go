@@ -73,6 +73,7 @@ func (t transfer) saveTo(ctx context.Context, path string) error {
 		return writeRefusal(err)
 	}
 	defer f.Close()
+	durable.Disown(path)
 
 	for {
 		info, err := f.Stat()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -233,7 +234,7 @@ func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space"
 func (f *Follower) prepareDownloadDir(path string, entry feed.Archive, skip []string) error {
 	err := errNoDir
 	if f.c.Dir != "" {
-		err = os.MkdirAll(f.c.Dir, 0o700)
+		err = durable.MkdirAll(f.c.Dir)
 	}
 	if err != nil || f.source == nil {
 		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Member: f.c.Self, Err: err,

@@ -76,7 +76,7 @@ func (f *Follower) saveLocal() error {
 	}
 	data, err := json.Marshal(f.local)
 	if err == nil {
-		err = os.MkdirAll(f.c.Dir, 0o700)
+		err = durable.MkdirAll(f.c.Dir)
 	}
 	if err == nil {
 		err = durable.WriteFile(statePath(f.c.Dir), data, 0o600)
