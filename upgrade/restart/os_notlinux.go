@@ -39,6 +39,9 @@ func (*Sockets) socketWarnings() []error { return nil }
 // lockWarnings returns nil: file locks that would block a hand-over's new process are detected only on Linux.
 func (*Sockets) lockWarnings(context.Context) []error { return nil }
 
+// inputWarnings returns nil: input that the next binary could not read again is detected only on Linux.
+func (*Sockets) inputWarnings() []error { return nil }
+
 // withPipes returns nil: the pipes of child processes are detected only on Linux.
 func (*Sockets) withPipes([]children.Child) []children.Child { return nil }
 

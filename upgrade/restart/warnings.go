@@ -13,7 +13,7 @@ const minLifetime = 200 * time.Millisecond
 
 // warnings returns the Method.Warnings that apply to both exec and hand-over.
 func (s *Sockets) warnings(ctx context.Context) (list []error) {
-	list = s.childWarnings(ctx)
+	list = append(s.childWarnings(ctx), s.inputWarnings()...)
 	if s.h2c.Load() {
 		list = append(list, fixable{
 			error: fmt.Errorf("clients of golang.org/x/net/http2/h2c cannot be asked to disconnect: "+
