@@ -52,8 +52,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	}
 
 	report.OutputOf, report.Output = o.output.Get()
-	if o.fleet == nil { // the members of a fleet do not report these two fields
-		report.Route = o.successor.Route()
+	if o.fleet == nil { // the members of a fleet do not report this field
 		report.Uptime = time.Since(o.started.At)
 	}
 	report.Leader, report.Members = o.peers.Leader()

@@ -85,7 +85,7 @@ func (c *Config) restartUnchanged(ctx context.Context) error {
 // It is also true at startup until [Orchestrator.Run] has read the fleet's state. Unless the binary is newly installed,
 // that wait ends after three seconds, or when a read fails. Outside a fleet it is always false.
 //
-// For HTTP requests, use the RefuseOutdated method of package httpserver or daemon.
+// Packages httpserver and daemon refuse HTTP requests while it is true.
 func (s *Started) Outdated() bool {
 	gate := &s.ensureGuard().Gate
 	gate.Used.Store(true)

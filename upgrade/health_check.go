@@ -26,10 +26,6 @@ func (o *Orchestrator) Healthy(ctx context.Context) error {
 	}
 
 	if o.fleet != nil {
-		// A pre-upgrade check warns if nothing would take an outdated member out of service. The caller of Healthy
-		// does that, so turn the warning off.
-		o.started.Gate.Used.Store(true)
-
 		if err := o.fleet.InService(); err != nil {
 			return err
 		}

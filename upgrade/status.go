@@ -53,9 +53,6 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 
 	status.Analysis = view.StatusAnalysis()
 	status.Alarms = o.alarms(&view, poll.reports)
-	if analysis := status.Analysis; analysis != nil {
-		analysis.Route = o.peers.Route(ctx, &view, analysis.Evidence, poll.reports, o.successor.Route)
-	}
 
 	reports := append(slices.Collect(maps.Values(poll.reports)), o.ownSetback())
 	status.RolledBack = decide.RolledBackLate(&view.Run, reports)

@@ -4,6 +4,7 @@ package socketcontrol
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 )
 
@@ -44,10 +45,19 @@ type Control interface {
 	// ProtectSocketFiles restores the file of a Unix socket that is removed before end is called.
 	ProtectSocketFiles() (end func())
 
+	// FilterRequests makes every attached server of the application ask admits before it calls its handler.
+	FilterRequests(admits Filter)
+
+	// ServesHTTP reports whether the application has attached a server.
+	ServesHTTP() bool
+
 	// SetLimits replaces those settings of the sockets, or changes nothing if they are invalid. Call it before the
 	// first client is accepted.
 	SetLimits(Limits) error
 }
+
+// A Filter reports whether the handler next may serve r. If not, it has sent the response.
+type Filter func(next http.Handler, w http.ResponseWriter, r *http.Request) bool
 
 // Limits are the fields of restart.Config that matter only once the server accepts clients.
 type Limits struct {

@@ -9,8 +9,8 @@ import (
 // grpcHealth is the prefix of the methods of gRPC's health service.
 const grpcHealth = "/grpc.health.v1.Health/"
 
-// isHealthCheck reports whether r looks like a health check or a scrape of metrics.
-func isHealthCheck(r *http.Request) bool {
+// HasProbePath reports whether r has the method and path of a health check or a scrape of metrics.
+func HasProbePath(r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return strings.HasPrefix(r.URL.Path, grpcHealth)
 	}
@@ -21,6 +21,17 @@ func isHealthCheck(r *http.Request) bool {
 	case "health", "healthz", "healthy", "healthcheck", "health-check", "health_check", "ready", "readyz", "readiness",
 		"live", "livez", "liveness", "startupz", "ping", "metrics":
 		return true
+	}
+	return false
+}
+
+// isHealthCheck reports whether r looks like a health check or a scrape of metrics, by its path or its User-Agent.
+func isHealthCheck(r *http.Request) bool {
+	if HasProbePath(r) {
+		return true
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return false
 	}
 
 	agent := firstValue(r.Header, "User-Agent")

@@ -27,7 +27,7 @@ const (
 // IsHTTP reports whether name has the form of an HTTP route. Other routes are named by the application.
 func IsHTTP(name string) bool {
 	method, path, _ := strings.Cut(name, " ")
-	return method == knownMethod(method) && strings.HasPrefix(path, "/")
+	return method == KnownMethod(method) && strings.HasPrefix(path, "/")
 }
 
 // HasVariable reports whether a route matches more than one path.
@@ -48,8 +48,8 @@ func matchesRest(segment string) bool {
 	return segment == restSegment || strings.HasSuffix(segment, "...}")
 }
 
-// knownMethod returns "OTHER" for a method that is not standard, so that no client can put text into a stored name.
-func knownMethod(method string) string {
+// KnownMethod returns "OTHER" for a method that is not standard, so that no client can put text into a stored name.
+func KnownMethod(method string) string {
 	switch method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
 		http.MethodConnect, http.MethodOptions, http.MethodTrace:

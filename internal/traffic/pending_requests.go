@@ -180,7 +180,7 @@ func (p *pending) appendName(name []byte, t *table, endpoint string, rpc bool) [
 	if p.method == "" {
 		return append(name, p.path...)
 	}
-	method := knownMethod(p.method)
+	method := KnownMethod(p.method)
 	name = append(append(name, method...), ' ')
 	if endpoint != "" {
 		return appendEndpoint(name, endpoint)

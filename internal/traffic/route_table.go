@@ -126,7 +126,7 @@ func (t *table) find(method, path string) (r *route) {
 	case t.prefixes:
 		r = t.byPrefix(method, path)
 	default:
-		r = t.methods.word(knownMethod(method)).match(path)
+		r = t.methods.word(KnownMethod(method)).match(path)
 	}
 	return cmp.Or(r, t.other)
 }

@@ -59,9 +59,6 @@ type PeerReport struct {
 	// OutputOf is the ID of the run in which Output was captured.
 	OutputOf string `json:"output_of,omitempty"`
 
-	// Route is the request route that performed worst in this member's canary analysis. See [StatusAnalysis.Route].
-	Route string `json:"route,omitempty"`
-
 	// Members lists the IDs of all members, if the reporting member is the leader. A removed member may have no other
 	// way to learn of its removal.
 	Members []string `json:"members,omitempty"`

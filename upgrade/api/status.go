@@ -138,11 +138,6 @@ type StatusAnalysis struct {
 	// Held reports that the run is paused because of Alarm, until the alarm clears or an operator resumes.
 	Held bool `json:"held,omitempty"`
 
-	// Route is the request route that performed worst in Evidence, if its name was learned from request paths; a
-	// pattern of the router appears in Evidence.Text instead. It may contain secrets, so it is omitted for read-only
-	// callers and in a fleet.
-	Route string `json:"route,omitempty"`
-
 	// Degraded lists the first 200 members whose new binary currently performs worse than the previous one.
 	Degraded []string `json:"degraded,omitempty"`
 	// Deferred lists the members that the analysis has rolled back, and that get a second attempt in this run.

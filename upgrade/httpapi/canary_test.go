@@ -54,7 +54,6 @@ func canaryStates() map[string]upgrade.Status {
 	alarm := with("finished", "m2", "degraded", "rejects <b>most</b> requests", traffic(40, 1, 0, 9*ms))
 	alarm.Analysis.Evidence.After.Series, alarm.Analysis.Evidence.After.Rejected = nil, 3000
 	alarm.Analysis.Alarm, alarm.Analysis.Degraded = "on m2, 1.1.0 "+alarm.Analysis.Evidence.Text, []string{"m2"}
-	alarm.Analysis.Route = "GET /share/<i>secret</i>"
 
 	idle := with("finished", "m2", "not-judged", "was not judged: there was no traffic", tracking.Traffic{Seconds: 10})
 	idle.Analysis.Evidence.Before = tracking.Traffic{}
@@ -79,8 +78,7 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 			[]string{"was judged by", "12 ms → 11 ms"}},
 		{"idle", "good", "Upload a release, Roll back, Commit, Dismiss", 0, []string{"there was no traffic"}},
 		{"alarm", "bad", "Roll back, Upload a release, Dismiss", 13,
-			[]string{"Canary analysis raised an alarm", "rejects <b>most</b> requests", "rejected (4xx)",
-				"Worst route: GET /share/<i>secret</i>"}},
+			[]string{"Canary analysis raised an alarm", "rejects <b>most</b> requests", "rejected (4xx)"}},
 		{"held", "bad", "Roll back now, Resume, Cancel", 36,
 			[]string{"has paused the upgrade", "0.1% → 5.2%", "done, but degraded",
 				"Next: cancel and roll back to 1.0.0"}},
@@ -121,9 +119,7 @@ func TestReadOnlyCallersGetTheEvidence(t *testing.T) {
 	want := canaryStates()["held"]
 	want.Analysis.Deferred, want.Feed = []string{"m3"}, &api.StatusFeed{Policy: api.FeedPolicy{RetryRolledBack: true}}
 	want.Transcript.Lines[0].Type = "canary.alarm"
-	shown, analysis := want, *want.Analysis
-	shown.Analysis, analysis.Route = &analysis, "GET /share/secret" // only for callers who may run upgrades
-	f := newShown(shown)
+	f := newShown(want)
 	f.past[0].Product, f.past[0].Analysis = "raftkvd", &want.Analysis.Evidence
 	cfg := config(f.fake)
 	cfg.Upgrader, cfg.Authorize = f, func(_ *http.Request, right httpapi.Right) error {

@@ -1418,9 +1418,6 @@ components:
             evidence: { $ref: "#/components/schemas/Analysis" }
             alarm: { type: string, description: Set while at least a quarter of the judged members are degraded }
             held: { type: boolean, description: The run is paused for the alarm; resume overrules it }
-            route:
-              type: string
-              description: The worst route, if it was learned from paths; not for read-only callers or in a fleet
             degraded: { type: array, items: { type: string }, description: The first 200 members that are degraded }
             deferred: { type: array, items: { type: string }, description: Rolled back members that get a second turn }
         fleet:

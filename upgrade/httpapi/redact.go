@@ -191,13 +191,7 @@ func redactStatus(s api.Status) api.Status {
 		}
 	})
 
-	// s is a shallow copy, so the analysis and the run are copied before they are changed.
-	if s.Analysis != nil {
-		analysis := *s.Analysis
-		analysis.Route = ""
-		s.Analysis = &analysis
-	}
-
+	// s is a shallow copy, so the run is copied before it is changed.
 	if s.Run != nil {
 		run := *s.Run
 		run.Cut = redactCutWork(run.Cut)

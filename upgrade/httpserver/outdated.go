@@ -11,7 +11,9 @@ import (
 // responds with 503: see [upgrade.Started.Outdated]. After a start, requests wait up to ten seconds for the fleet's
 // first response. Outside a fleet, a running server refuses nothing.
 //
-// The Health route and the upgrade API are never refused. Leave your own liveness and metrics routes outside of next.
+// A fleet member does that by default, for all requests except those on usual probe and metrics paths, such as /livez.
+// Call RefuseOutdated before the server starts to choose the routes yourself: only those of next are refused then. The
+// Health route and the upgrade API are never refused.
 func (s *Server) RefuseOutdated(next http.Handler) http.Handler {
 	return s.service.RefuseOutdated(next, s.isUpgradeRouteOnMux)
 }
@@ -29,4 +31,10 @@ func (s *Server) isUpgradeRouteOnMux(r *http.Request) bool {
 
 	routes := router{roots: upgradeRoots(strings.TrimSuffix(pattern, "/"))}
 	return routes.isAPIPath(r.URL.Path)
+}
+
+// isMounted reports whether r is for one of the library's routes that were put in front of the application's handler.
+func isMounted(h http.Handler, r *http.Request) bool {
+	routes, ok := h.(*router)
+	return ok && (routes.isAPIPath(r.URL.Path) || isMounted(routes.app, r))
 }

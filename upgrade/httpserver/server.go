@@ -273,6 +273,7 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 	}
 
 	// The routes can be added only once the engine exists.
+	var withRoutes http.Handler
 	addRoutes := func(o *upgrade.Orchestrator) error {
 		if err := s.mount(srv, config.APIConfig(o)); err != nil {
 			return err
@@ -280,6 +281,7 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 		if health != nil {
 			srv.Handler = &router{app: handlerOf(srv), api: health, exact: s.Health}
 		}
+		withRoutes = srv.Handler
 		if err := s.Sockets.Attach(srv); err != nil {
 			return fmt.Errorf("httpserver: %w", err)
 		}
@@ -308,6 +310,7 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 		Servers:  []func() error{serveClients},
 		Shutdown: shutdown,
 
+		IsLibraryRoute: func(r *http.Request) bool { return isMounted(withRoutes, r) || s.isUpgradeRouteOnMux(r) },
 		BeforeDeferred: func() { beginShutdown(srv) },
 	}
 	if err := s.cluster.Attach(config, &app); err != nil {

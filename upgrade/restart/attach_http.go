@@ -18,9 +18,9 @@ import (
 
 // A request describes an HTTP request that is being served. The requests of one connection form a linked list.
 type request struct {
-	next, prev   *request
-	method, path string
-	since        time.Time
+	next, prev *request
+	target
+	since time.Time
 
 	kind     responseKind
 	cancel   context.CancelCauseFunc // cancels a GET, unless CloseAfter is Never; otherwise nil
@@ -35,7 +35,7 @@ type request struct {
 	ignoresDrain     bool  // the request has continued after Draining was closed
 }
 
-func (q *request) describe() Request { return Request{q.method, q.path, time.Since(q.since)} }
+func (q *request) describe() Request { return q.target.request(time.Since(q.since)) }
 
 // trackerKey is the context key for the tracker of a request's connection.
 type trackerKey struct{}
@@ -69,7 +69,13 @@ func (s *Sockets) Attach(srv *http.Server) error {
 		next = http.DefaultServeMux
 	}
 	_, internal := next.(traffic.Internal) // true if srv has no clients of the application
-	srv.Handler = &handler{s: s, next: next}
+	wrapper := &handler{s: s, next: next}
+	wrapper.mux, _ = unwrapped(next).(*http.ServeMux)
+	if !internal {
+		wrapper.next = &filtered{s: s, next: next}
+		s.servesHTTP = true
+	}
+	srv.Handler = wrapper
 	if packageOf(next) == h2cPackage { // clients of package h2c cannot be asked to disconnect, which causes a warning
 		s.h2c.Store(true)
 	}
@@ -198,6 +204,7 @@ func (t *tracker) detectTLSProtocol(c net.Conn) {
 type handler struct {
 	s    *Sockets
 	next http.Handler
+	mux  *http.ServeMux // the application's handler, if it has that type
 }
 
 // ServeHTTP registers and counts the request. During a drain it also asks the client to disconnect, with Connection:
@@ -209,7 +216,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	next := h.next
 	if t != nil {
 		// The classifier wraps the handler, and watches the response to tell streams from ordinary requests.
-		c := t.classify(next, w, r)
+		c := t.classify(h, w, r)
 		next = c.asHandler()
 		if c.cancel != nil {
 			// Cancel only after meter.Serve, which takes a cancelled context to mean that the client has left.
@@ -235,6 +242,19 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// (h2c), the server does not speak that protocol, so the connection counts as dropped.
 	if r.Method == "PRI" && t != nil && !t.h2c.Load() {
 		h.s.meter.Drop(traffic.Plain)
+	}
+}
+
+// A filtered handler passes the application only those requests that the filter of its Sockets admits.
+type filtered struct {
+	s    *Sockets
+	next http.Handler
+}
+
+func (f *filtered) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	admits := f.s.filter.Load()
+	if admits == nil || (*admits)(f.next, w, r) {
+		f.next.ServeHTTP(w, r)
 	}
 }
 

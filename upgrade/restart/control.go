@@ -32,6 +32,14 @@ func (c control) ProtectSocketFiles() func()      { return c.s.protectSocketFile
 
 func (c control) AwaitSelfConnection(ctx context.Context) bool { return c.s.awaitSelfConnection(ctx) }
 
+func (c control) FilterRequests(admits socketcontrol.Filter) { c.s.filter.Store(&admits) }
+
+func (c control) ServesHTTP() bool {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	return c.s.servesHTTP
+}
+
 func (c control) Transfers(id string) string {
 	if c.drain == noDrain {
 		return ""

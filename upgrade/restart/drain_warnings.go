@@ -1,16 +1,13 @@
 package restart
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // drainWarnings returns warnings about the connections and requests that would make a drain fail now. stopFollows is
@@ -21,16 +18,21 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	}
 
 	const appAdvice = "The application can have a restart close them: restart.Config.CloseAfter."
-	if busy := s.lastingConnections(ctx, stopFollows); len(busy) > 0 {
+	busy := s.lastingConnections(ctx, stopFollows)
+	open := s.lastingRequests(stopFollows)
+	awaited := s.lastingTransfers()
+	s.logClients(slices.Concat(open, awaited), busy)
+
+	if len(busy) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s in use (%s): if that continues, new clients wait %v, and then the upgrade fails",
-				humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy),
+				humanize.Count(len(busy), "connection stays", "connections stay"), describePorts(busy),
 				s.config().DrainBound),
-			text: "Disconnect these clients for the upgrade. " + appAdvice,
+			text: "Disconnect these clients for the upgrade; the server's log names them. " + appAdvice,
 		})
 	}
 
-	if open := s.lastingRequests(stopFollows); len(open) > 0 {
+	if len(open) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
 				"new clients would wait %v in each attempt, and then the upgrade fails",
@@ -40,7 +42,7 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 		})
 	}
 
-	if awaited := s.lastingTransfers(); len(awaited) > 0 {
+	if len(awaited) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s in progress (%s): unless the server ends such requests when it drains, "+
 				"the upgrade waits for them while the server keeps serving, for at most BusyTimeout",
@@ -95,19 +97,6 @@ func (s *Sockets) lastingTransfers() (list []Request) {
 		}
 	}
 	return list
-}
-
-// describePeers formats the remote and local addresses of the oldest connections in list, as far as they are known.
-// It changes list.
-func describePeers(list []*tracker) string {
-	list = slices.DeleteFunc(list, func(t *tracker) bool { return t.raw == nil })
-	stable.Sort(list, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
-	return joinFirst(list, func(t *tracker) string {
-		if from, ok := t.raw.RemoteAddr().(*net.TCPAddr); ok {
-			return fmt.Sprintf("from %v to %v", from, t.raw.LocalAddr())
-		}
-		return fmt.Sprintf("to %v", t.raw.LocalAddr())
-	})
 }
 
 // joinFirst joins the names of the first five elements of list with commas, followed by the number of remaining ones.

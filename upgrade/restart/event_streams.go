@@ -1,7 +1,6 @@
 package restart
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -49,18 +48,18 @@ type classifier struct {
 	request
 	handler http.Handler
 	t       *tracker
-	asked   bool // the client asked for server-sent events
+	routed  *http.Request // the request on which a router sets its Pattern
+	asked   bool          // the client asked for server-sent events
 
 	status int
 	events bool // the response has begun as an event stream
 }
 
-// classify wraps handler in a classifier for r, which detects streaming responses, so that a drain need not wait for
+// classify wraps the next handler of h in a classifier for r, which detects streaming responses, so that a drain need not wait for
 // them to end. It gives a GET a context that a drain can cancel.
-func (t *tracker) classify(handler http.Handler, w http.ResponseWriter, r *http.Request) *classifier {
-	c := &classifier{handler: handler, t: t, asked: asksForEvents(r)}
-	c.method = r.Method
-	c.path = cmp.Or(r.URL.Path, r.URL.Host) // CONNECT has only a host
+func (t *tracker) classify(h *handler, w http.ResponseWriter, r *http.Request) *classifier {
+	c := &classifier{handler: h.next, t: t, asked: asksForEvents(r)}
+	c.target = target{method: r.Method, host: r.Host, path: r.URL.Path, rawPath: r.URL.RawPath, mux: h.mux}
 	c.since = time.Now()
 	c.http1 = r.ProtoMajor < 2
 	c.unframed = !r.ProtoAtLeast(1, 1)
@@ -99,6 +98,7 @@ func (q *request) askToReconnect(h http.Header) {
 // ServeHTTP calls the wrapped handler. If a drain cancelled the request as an event stream and the response turns out
 // to be something else, it aborts the response, so that the client does not mistake a part for the whole.
 func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	c.routed = r
 	c.handler.ServeHTTP(w, r)
 	c.completed = r.Context().Err() == nil
 
@@ -124,6 +124,7 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 
 	c.t.mu.Lock()
 	c.kind = kind
+	c.pattern = c.routed.Pattern
 	c.noteResponse(c.t, h, flushed)
 	c.t.mu.Unlock()
 	c.t.s.notify()

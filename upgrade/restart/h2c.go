@@ -16,14 +16,19 @@ const h2cPackage = "golang.org/x/net/http2/h2c"
 // packageOf returns the import path of the type of h, or of the handler that its Unwrap method returns. It is used to
 // recognize an h2c handler without importing that package.
 func packageOf(h http.Handler) string {
-	if w, ok := h.(interface{ Unwrap() http.Handler }); ok && w.Unwrap() != nil {
-		h = w.Unwrap()
-	}
-	t := reflect.TypeOf(h)
+	t := reflect.TypeOf(unwrapped(h))
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	return t.PkgPath()
+}
+
+// unwrapped returns the handler that the Unwrap method of h returns, or else h.
+func unwrapped(h http.Handler) http.Handler {
+	if w, ok := h.(interface{ Unwrap() http.Handler }); ok && w.Unwrap() != nil {
+		return w.Unwrap()
+	}
+	return h
 }
 
 // hijackedTracker returns the tracker of the hijacked connection that c wraps, or nil. The h2c package's wrapper cannot

@@ -18,6 +18,8 @@ type Request struct {
 	Method, Path string // the HTTP method and URL path, without the query, which may hold secrets
 	// Age is how long the request had been running.
 	Age time.Duration
+
+	target target
 }
 
 // A BusyError is returned by [Sockets.Drain] if requests are still in flight after [Config.DrainBound]. The drain was
@@ -36,20 +38,17 @@ type BusyError struct {
 	// library cannot see where their requests end. If [Config.CloseAfter] is [Never], silent and hijacked connections
 	// count too.
 	Unattached int
-	peers      string // the addresses of those connections
+	ports      string // where the server has accepted those connections
 
-	clients string        // the addresses of the connections with Requests
-	needed  time.Duration // if not 0, the drain has given up early, because Requests would need about this long
+	needed time.Duration // if not 0, the drain has given up early, because Requests would need about this long
 }
 
-// Error lists the requests and connections that blocked the drain, with a remedy for each kind.
+// Error lists the requests and connections that blocked the drain, with a remedy for each kind. It names
+// no path and no client's address, because it reaches the status and webhooks.
 func (e *BusyError) Error() string {
-	inFlight := "still in flight: " + describeRequests(e.Requests) + "; let them finish, or disconnect their clients"
-	if e.clients != "" {
-		inFlight += " (" + e.clients + ")"
-	}
-	inFlight += "; the application can end them when Draining is closed, cut them with CloseAfter, " +
-		"or keep them with HandOver"
+	inFlight := "still in flight: " + describeRequests(e.Requests) +
+		"; let them finish, or disconnect their clients, which the server's log names; " +
+		"the application can end them when Draining is closed, cut them with CloseAfter, or keep them with HandOver"
 
 	// The drain was given up early, because the requests would not have finished in time.
 	if e.needed > 0 {
@@ -67,15 +66,10 @@ func (e *BusyError) Error() string {
 	add(e.Half, "connection is", "connections are", "half-way through a request or a response; "+
 		"try again; the application can set its ReadHeaderTimeout and WriteTimeout below DrainBound")
 	add(e.Restless, "connection is", "connections are", "never idle for long enough; try again; the application can lower Quiet")
-	add(e.Unattached, "connection is", "connections are", "still in use ("+e.peers+"); disconnect these clients; "+
+	add(e.Unattached, "connection is", "connections are", "still in use ("+e.ports+"); "+
+		"disconnect these clients, which the server's log names; "+
 		"the application can have a restart close them, with CloseAfter, or Attach the server if it is an http.Server")
 	return fmt.Sprintf("restart: drain: after %v %s", e.Bound, strings.Join(parts, "; and "))
-}
-
-func describeRequests(list []Request) string {
-	return joinFirst(list, func(r Request) string {
-		return fmt.Sprintf("%s %s (%v)", r.Method, r.Path, r.Age.Round(time.Millisecond))
-	})
 }
 
 func sortByAge(list []Request) {
@@ -204,7 +198,8 @@ func (s *Sockets) connections() []*tracker {
 	return slices.AppendSeq(make([]*tracker, 0, len(s.conns)), maps.Keys(s.conns))
 }
 
-// busyError returns an error that describes the requests and connections that block the drain.
+// busyError returns an error that describes the requests and connections that block the drain, and logs their
+// clients.
 func (s *Sockets) busyError() *BusyError {
 	busy := &BusyError{Bound: s.config().DrainBound}
 	var opaque []*tracker // connections whose requests are invisible: hijacked, or of a server not passed to Attach
@@ -229,8 +224,8 @@ func (s *Sockets) busyError() *BusyError {
 	}
 
 	busy.Unattached = len(opaque)
-	busy.peers = describePeers(opaque)
-	busy.clients = describePeers(withRequests)
+	busy.ports = describePorts(opaque)
 	sortByAge(busy.Requests)
+	s.logClients(busy.Requests, slices.Concat(withRequests, opaque))
 	return busy
 }

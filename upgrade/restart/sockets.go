@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -118,6 +119,7 @@ type Sockets struct {
 	activated     []*inheritedFile // from LISTEN_FDS; these descriptors are never closed
 	held          []*heldFile      // handed to the application
 	servers       []*http.Server
+	servesHTTP    bool   // one of servers is the application's
 	drain         *drain // the current drain, or nil
 	draining      chan struct{}
 	lameDuckBegun chan struct{} // closed when a drain begins, and replaced when it is undone
@@ -140,12 +142,13 @@ type Sockets struct {
 	foreign  sync.Map // net.Conn -> *tracker, for attached servers with their own listeners
 	hijacked sync.Map // the local net.Addr of a hijacked connection -> *tracker
 
-	h2c       atomic.Bool   // a server speaks HTTP/2 on hijacked connections
-	lameDuck  atomic.Bool   // responses ask HTTP/1 clients to disconnect
-	paused    atomic.Bool   // accepting has paused, so HTTP/2 clients are asked too
-	hasWaiter atomic.Bool   // a goroutine waits on changed
-	retired   atomic.Int64  // counts connections that closed after being asked to
-	changed   chan struct{} // signals that the state of a connection has changed
+	filter    atomic.Pointer[socketcontrol.Filter] // nil unless requests are filtered
+	h2c       atomic.Bool                          // a server speaks HTTP/2 on hijacked connections
+	lameDuck  atomic.Bool                          // responses ask HTTP/1 clients to disconnect
+	paused    atomic.Bool                          // accepting has paused, so HTTP/2 clients are asked too
+	hasWaiter atomic.Bool                          // a goroutine waits on changed
+	retired   atomic.Int64                         // counts connections that closed after being asked to
+	changed   chan struct{}                        // signals that the state of a connection has changed
 }
 
 // New returns the Sockets of this process. It takes over the sockets that the previous binary or a service manager

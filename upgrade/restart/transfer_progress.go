@@ -88,9 +88,9 @@ func (p *progress) isBulk() bool { return p.downloadSize > 0 || p.written.Load()
 // several megabytes. The client acknowledges them as it reads, so the connection is never silent enough for a drain,
 // and closing it would answer the next acknowledgement with a reset.
 type downloadTail struct {
-	method, path string
-	respondedAt  int64
-	returnedAt   int64 // 0 if there is no tail
+	target
+	respondedAt int64
+	returnedAt  int64 // 0 if there is no tail
 }
 
 // noteTail records the tail of q, whose handler has returned. t.mu must be held.
@@ -100,7 +100,7 @@ func (t *tracker) noteTail(q *request) {
 	}
 	endedByDrain := t.s.paused.Load() && (q.poll || t.s.transfers.mayEnd(q))
 	if !endedByDrain {
-		t.tail = downloadTail{method: q.method, path: q.path, respondedAt: q.respondedAt, returnedAt: t.s.now()}
+		t.tail = downloadTail{target: q.target, respondedAt: q.respondedAt, returnedAt: t.s.now()}
 	}
 }
 

@@ -105,7 +105,7 @@ func (t *tracker) appendTransfers(list []transfer, now int64) []transfer {
 		}
 	}
 	if t.tailAdvances(now) {
-		download := Request{Method: t.tail.method, Path: t.tail.path, Age: time.Duration(now - t.tail.respondedAt)}
+		download := t.tail.request(time.Duration(now - t.tail.respondedAt))
 		list = append(list, transfer{Request: download, conn: t})
 	}
 	return list
@@ -156,7 +156,7 @@ func describeTransfers(list []transfer) string {
 		return ""
 	}
 
-	oldest := fmt.Sprintf("%.20s %.100s", list[0].Method, list[0].Path)
+	oldest := fmt.Sprintf("%.120s", list[0].route())
 	if len(list) == 1 {
 		return "a long request is in progress: " + oldest
 	}
@@ -193,7 +193,7 @@ func (s *Sockets) hopelessTransfers() error {
 		return nil
 	}
 
-	e.clients = describePeers(conns)
+	s.logClients(e.Requests, conns)
 	return e
 }
 

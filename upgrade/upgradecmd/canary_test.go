@@ -72,7 +72,6 @@ func TestGoldenCanary(t *testing.T) {
 	few, hostile := analyzed("m2", tracking.VerdictDegraded), analyzed("m2\x1b[2J", tracking.VerdictDegraded)
 	few.Alarm, few.Deferred = "", []string{"m3"}
 	hostile.Alarm, hostile.Evidence.Text, hostile.Evidence.Verdict = "a\x1b[31m\"", "b\nnext  rm", "new\a"
-	hostile.Route = "GET /share/\x1b[2J"
 	heldBack := func(s *script) {
 		s.Begin.Status["feed"] = api.StatusFeed{Policy: api.FeedPolicy{Mode: "install", RetryRolledBack: true},
 			Waiting: &tracking.Waiting{Reason: "TriedBefore", Message: "4.13.0 was rolled back, and is not tried again"}}

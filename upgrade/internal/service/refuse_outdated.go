@@ -26,35 +26,55 @@ func (s *Service) RefuseOutdated(next http.Handler, isAPI func(*http.Request) bo
 	if next == nil {
 		next = http.DefaultServeMux
 	}
-	nextMux, _ := next.(*http.ServeMux)
 	s.refusesOutdated.Store(true)
 
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		gate := s.dataGate.Load()
-		if gate != nil && !gate.started.Outdated() {
+		if s.admits(next, isAPI, w, r) {
 			next.ServeHTTP(w, r)
-			return
 		}
-
-		forLibrary := routesToLibrary(nextMux, r) || (isAPI != nil && isAPI(r))
-		if forLibrary {
-			next.ServeHTTP(w, r)
-			return
-		}
-
-		refusal := "starting"
-		if gate != nil {
-			refusal = gate.await(r.Context())
-		}
-		if refusal == "" {
-			next.ServeHTTP(w, r)
-			return
-		}
-
-		traffic.Ignore(r.Context()) // these failures would make a poor baseline for the next release
-		w.Header().Set("Retry-After", "1")
-		respondWithWord(w, http.StatusServiceUnavailable, refusal)
 	})
+}
+
+// refuseOutdatedByDefault applies RefuseOutdated to all HTTP servers of a fleet member, except for their probes and
+// metrics. An application that calls RefuseOutdated has chosen its routes itself.
+func (r *running) refuseOutdatedByDefault() {
+	sockets := r.c.control()
+	if !r.refusesOutdated.Load() {
+		sockets.FilterRequests(func(next http.Handler, w http.ResponseWriter, request *http.Request) bool {
+			return traffic.HasProbePath(request) || r.admits(next, r.app.IsLibraryRoute, w, request)
+		})
+	}
+
+	// Call Outdated once, or a check would warn that it is unused until the first request.
+	if r.refusesOutdated.Load() || sockets.ServesHTTP() {
+		r.c.Started.Outdated()
+	}
+}
+
+// admits reports whether next may serve r now, and otherwise sends the refusal. See RefuseOutdated for isAPI.
+func (s *Service) admits(next http.Handler, isAPI func(*http.Request) bool, w http.ResponseWriter, r *http.Request) bool {
+	gate := s.dataGate.Load()
+	if gate != nil && !gate.started.Outdated() {
+		return true
+	}
+
+	nextMux, _ := next.(*http.ServeMux)
+	if routesToLibrary(nextMux, r) || (isAPI != nil && isAPI(r)) {
+		return true
+	}
+
+	refusal := "starting"
+	if gate != nil {
+		refusal = gate.await(r.Context())
+	}
+	if refusal == "" {
+		return true
+	}
+
+	traffic.Ignore(r.Context()) // these failures would make a poor baseline for the next release
+	w.Header().Set("Retry-After", "1")
+	respondWithWord(w, http.StatusServiceUnavailable, refusal)
+	return false
 }
 
 // routesToLibrary reports whether mux, which may be nil, passes r to the health route or the upgrade API.

@@ -30,6 +30,9 @@ type App struct {
 	// Mount is called once the engine exists, before any client is accepted. It may be nil.
 	Mount func(*upgrade.Orchestrator) error
 
+	// IsLibraryRoute recognizes requests for the routes that Mount has added. It may be nil.
+	IsLibraryRoute func(*http.Request) bool
+
 	// Servers run concurrently. A result of nil or http.ErrServerClosed means that the application shut the server
 	// down.
 	Servers []func() error
@@ -141,10 +144,15 @@ func (r *running) prepare(ctx context.Context) error {
 	}
 	r.peers.Store(peers)
 
-	if r.app.Mount == nil {
-		return nil
+	if r.app.Mount != nil {
+		if err := r.app.Mount(r.o); err != nil {
+			return err
+		}
 	}
-	return r.app.Mount(r.o)
+	if engineConfig.Fleet != nil {
+		r.refuseOutdatedByDefault()
+	}
+	return nil
 }
 
 // wrapHooks extends the hooks in engine, so that the health route, the sockets and Run follow each restart. Each
@@ -154,11 +162,6 @@ func (r *running) wrapHooks(engine *upgrade.Config) {
 	c.addStartupChecks(engine, r.dir, r.app.Rereads)
 	if r.hasHealthRoute.Load() {
 		r.warnBeforeDrain(c, engine)
-		// Call Outdated once, or a check would warn that it is unused until the health route gets its first request.
-		c.Started.Outdated()
-	}
-	if r.refusesOutdated.Load() {
-		c.Started.Outdated() // likewise
 	}
 	if engine.Stop != nil {
 		engine.Stop = r.answerDuring(engine.Stop)

@@ -43,14 +43,12 @@ function drawCanary() {
   const periods = [a.before, a.after], busy = periods.some(t => t.requests)
   const key = (className, label) => make('span', {}, make('i', { className }), label)
   const counts = periods.map(t => t.requests.toLocaleString('en'))
-  const route = status.analysis.route
-  show($('evidence'), [a, route], () => [
+  show($('evidence'), [a], () => [
     make('div', { className: 'heading' },
       make('p', {}, text('strong', a.verdict.replace('-', ' '), 'verdict ' + (verdictTones[a.verdict] || 'dim')), ' ',
         sentence((single() ? '' : 'On ' + a.member + ', ') + a.version + ' ' + a.text)),
       busy && make('p', { className: 'legend' }, key('served', 'successful'),
         periods.some(t => t.rejected) && key('late', 'rejected (4xx)'), key('broken', 'errors'))),
-    route && text('p', 'Worst route: ' + route),
     busy && make('div', { className: 'charts' }, ...measures.map(m => chart(m, periods))),
     busy && text('p', counts[0] + ' requests before the restart, and ' + counts[1] + ' after it.', 'legend'),
   ])

@@ -244,14 +244,3 @@ func (a *Analyzer) Unserved() string {
 	}
 	return ""
 }
-
-// Route returns the request route, such as "GET /users", that regressed most. It returns "" unless the verdict is
-// degraded or failed, or if the result's text already names the route. The name may contain secrets.
-func (a *Analyzer) Route() string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if c := a.current; c != nil && c.isBad() {
-		return c.Route
-	}
-	return ""
-}

@@ -1,5 +1,7 @@
 package canary
 
+import "github.com/leaderlast/leaderlast/internal/secret"
+
 // logRoute logs the request route that regressed most in a degraded or failed result, once.
 func (a *Analyzer) logRoute() {
 	var route string
@@ -14,7 +16,7 @@ func (a *Analyzer) logRoute() {
 	a.mu.Unlock()
 
 	if route != "" {
-		a.c.Log.Warn("worst route in canary analysis", "version", c.Version, "route", route)
+		a.c.Log.Warn("worst route in canary analysis "+secret.LogOnly, "version", c.Version, "route", route)
 	}
 }
 

@@ -24,7 +24,7 @@ func wantNoRoute(t *testing.T, where string, values ...any) {
 	}
 }
 
-func TestOperatorGetsTheRouteFromItsMember(t *testing.T) {
+func TestLearnedRouteStaysOnItsMember(t *testing.T) {
 	faults := map[string]func(*process) bool{"a rollback": onNewVersion, "an alarm": oneInTen}
 	for name, fails := range faults {
 		inBubble(t, name, func(t *testing.T) {
@@ -34,14 +34,12 @@ func TestOperatorGetsTheRouteFromItsMember(t *testing.T) {
 			servers.Start("m1", upgrade.StartOptions{})
 			rest(2 * time.Minute)
 
-			// Every member shows the route, but only in the field for it.
 			for _, id := range []string{"m1", "m2", "m3"} {
 				status := statusOf(t, servers.At(id))
-				if got := status.Analysis.Route; got != secretRoute {
-					t.Errorf("route on %s = %q, want %q", id, got, secretRoute)
+				if status.Analysis.Evidence.Text == "" {
+					t.Errorf("%s shows no finding", id)
 				}
-				status.Analysis.Route = ""
-				wantNoRoute(t, "the rest of the status", status, servers.At(id).Snapshot())
+				wantNoRoute(t, "the status", status, servers.At(id).Snapshot())
 			}
 			wantNoRoute(t, "the record or a notice", servers.BackUp(), clients.alarms())
 		})

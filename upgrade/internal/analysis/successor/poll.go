@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -182,7 +183,7 @@ func (m *Monitor) announce(result pollResult, poller *poller) {
 
 	route := result.degradedRoute
 	if route != "" && route != poller.loggedRoute {
-		m.c.Log.Warn("worst route as the leader", "route", route)
+		m.c.Log.Warn("worst route as the leader "+secret.LogOnly, "route", route)
 		poller.loggedRoute = route
 	}
 

@@ -74,19 +74,6 @@ func supersedes(next, last *tracking.Analysis) bool {
 	return next.Verdict == tracking.VerdictDegraded && time.Since(last.At) >= refreshAlarm
 }
 
-// Route returns the request route that regressed most, or "". It comes from the analysis whose result this member
-// reports: that of its time as the leader, or ordinary canary analysis.
-func (m *Monitor) Route() string {
-	asMember := m.c.Canary.Route()
-
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.trial != nil && m.trial.reported {
-		return m.trial.finding.Route
-	}
-	return asMember
-}
-
 // Report adds to standing, this member's status for the coordinator, how its new binary has crashed or failed as the
 // leader, and any reason why it could not be rolled back.
 func (m *Monitor) Report(standing *tracking.Standing) {

@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -57,7 +58,10 @@ func (m *Monitor) recordFailureOnce(trial *trial, why string, irreversible bool)
 	m.mu.Unlock()
 
 	if isNew {
-		m.c.Log.Error("this binary has failed as the leader", "which", why, "route", route, "steps_down", stepsDown)
+		m.c.Log.Error("this binary has failed as the leader", "which", why, "steps_down", stepsDown)
+	}
+	if isNew && route != "" {
+		m.c.Log.Warn("worst route as the leader "+secret.LogOnly, "route", route)
 	}
 	return isNew, stepsDown
 }

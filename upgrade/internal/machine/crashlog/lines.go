@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/internal/secret"
 )
 
 const (
@@ -38,12 +39,14 @@ func Lines(text []byte) []string {
 // head returns the first lines of text, cleaned and limited by [Bounded].
 func head(text []byte) []string { return Bounded(strings.Split(string(text), "\n")) }
 
-// Bounded returns as many of the first lines as the limits allow, cleaned, and without the empty ones.
+// Bounded returns as many of the first lines as the limits allow, cleaned. It leaves out the empty ones, and
+// those in which the library has named a client or its path.
 func Bounded(all []string) (lines []string) {
 	total := 0
 	for _, line := range all {
+		private := strings.Contains(line, secret.LogOnly)
 		line = clean(line)
-		if line == "" {
+		if line == "" || private {
 			continue
 		}
 

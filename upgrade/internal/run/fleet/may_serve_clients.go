@@ -38,9 +38,9 @@ func (m *Member) CheckGate() []api.Check {
 	return []api.Check{{
 		ID: api.CheckGate, Member: m.id, Severity: api.Warning, Skippable: true, Result: api.Fail, At: time.Now().UTC(),
 		Title: "This server would go on working if it became outdated.",
-		Seen:  "it has no Health route, and has not called Started.Outdated",
+		Seen:  "it has not called Started.Outdated",
 		Why:   "after a commit or NoWayBack, an older binary may damage the shared data",
-		Fix: api.Fix{Text: "wrap the HTTP handler in RefuseOutdated, or call Started.Outdated before each job; " +
+		Fix: api.Fix{Text: "call Started.Outdated before each request or job, " +
 			"and call CatchUp before the application opens the data"},
 	}}
 }

@@ -29,9 +29,6 @@ func canaryLines(v term.View, s *api.Status) []string {
 
 	evidence := s.Analysis.Evidence
 	lines := verdictLines(v, s)
-	if s.Analysis.Route != "" {
-		lines = append(lines, canaryIndent+"worst route: "+term.Clean(s.Analysis.Route))
-	}
 
 	if !situation.HasTraffic(evidence) {
 		return lines
@@ -100,9 +97,6 @@ func canaryPlain(v term.View, s api.StatusAnalysis) string {
 	line += fmt.Sprintf("  degraded=%d  deferred=%d  held=%t", len(s.Degraded), len(s.Deferred), s.Held)
 	if s.Alarm != "" {
 		line += "  alarm=" + term.Quote(ServerText(v, s.Alarm))
-	}
-	if s.Route != "" {
-		line += "  route=" + term.Quote(s.Route)
 	}
 	return line + "  text=" + term.Quote(a.Text)
 }

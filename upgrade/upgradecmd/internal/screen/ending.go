@@ -75,9 +75,6 @@ func canaryEndingLines(v term.View, s *api.Status) []string {
 	if situation.HasTraffic(evidence) && !evidence.Final {
 		lines = Row(v, "seen", situation.Comparison(evidence))
 	}
-	if s.Analysis.Route != "" {
-		lines = append(lines, Row(v, "route", term.Clean(s.Analysis.Route))...)
-	}
 	return lines
 }
 
