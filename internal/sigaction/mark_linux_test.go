@@ -40,6 +40,17 @@ func play(habit, file string) {
 		sig = syscall.SIGINT
 		signal.Notify(stop, sig)
 		MarkStops(file, '!')
+	case "ignores it for a while":
+		signal.Notify(stop, sig)
+		signal.Ignore(sig)
+		signal.Notify(stop, sig)
+		MarkStops(file, '!')
+	case "pauses marking":
+		PauseMarks()
+		signal.Notify(stop, sig)
+	case "resumes marking":
+		PauseMarks()()
+		signal.Notify(stop, sig)
 	case "handles SIGHUP":
 		sig = syscall.SIGHUP
 		signal.Notify(stop, sig)
@@ -82,6 +93,9 @@ func TestMarkStops(t *testing.T) {
 		{habit: "handles SIGINT late", prelude: "trap '' INT; ", end: exited, marked: true},
 		{habit: "has no handler", end: "signal: terminated", marked: true},
 		{habit: "survives a failed exec", end: exited, marked: true},
+		{habit: "ignores it for a while", end: exited, marked: true},
+		{habit: "pauses marking", end: exited},
+		{habit: "resumes marking", end: exited, marked: true},
 		{habit: "handles SIGHUP", end: exited},
 		{habit: "turns marking off", end: exited},
 	} {

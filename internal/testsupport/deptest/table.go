@@ -73,7 +73,8 @@ var table = []row{
 		Ours: []string{"archive", "cluster", "tracking", "internal/startup", "internal/wait",
 			"internal/lameduck", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi",
 			"internal/cutoff", "internal/traffic", "upgrade/upgradecmd", "internal/linger", "internal/durable",
-			"internal/secret", "internal/features", "internal/mtls", "internal/socketcontrol", "internal/backend"},
+			"internal/secret", "internal/features", "internal/mtls", "internal/socketcontrol", "internal/backend",
+			"internal/deferred"},
 		Others: []string{hclog, cobra}},
 
 	{Package: "upgrade/internal/run/autoupdate/...", Engine: []string{"machine/precheck", "member/events",
@@ -205,7 +206,7 @@ var table = []row{
 		Others: []string{hclog, cobra}},
 	{Package: "upgrade/daemon", Engine: []string{"service"},
 		Ours: []string{"upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/upgradecmd", "internal/cutoff",
-			"internal/backend"},
+			"internal/backend", "internal/deferred"},
 		Others: []string{hclog, cobra}},
 	{Package: "upgrade/upgradecmd", Engine: []string{"machine/barrier", "machine/binfile", "machine/guard", "machine/putback",
 		"machine/liveness", "release/download", "release/feed", "release/window", "state/rollout", "state/situation"},

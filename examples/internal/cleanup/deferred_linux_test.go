@@ -1,0 +1,188 @@
+package cleanup
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
+)
+
+// keepsVotes takes a server that has one vote through an upgrade, a restart and a rollback.
+func (s app) keepsVotes() {
+	s.Helper()
+	s.run(upgradeCommand, 0)
+	s.wantVotes(release, 1)
+
+	s.vote()
+	s.run("restart --yes --watch", 0)
+	s.wantVotes(release, 2)
+	if status := s.run("status --strict", 0); strings.Contains(status, "crashes=1") {
+		s.Errorf("the restart counts as a crash: %s", status)
+	}
+
+	s.vote()
+	s.run("rollback --yes --watch", 0)
+	s.wantVotes(previous, 3)
+}
+
+func TestRestartRunsDeferredCalls(t *testing.T) {
+	t.Parallel()
+	for _, habits := range []string{
+		"only saves",
+		"closes its server,waits for RegisterOnShutdown",
+		"waits for workers",
+		"exits",
+		"panics",
+		"removes its socket",
+		"removes its socket,exits with 3",
+		"daemon,waits for workers",
+		"framework",
+	} {
+		t.Run(habits, func(t *testing.T) {
+			// A call that waited in vain would outlast the commands.
+			s := start(t, habits, "STOP_TIMEOUT=1h")
+			stopTraffic := s.StartTraffic(func() error {
+				_, err := s.get("/ping")
+				return err
+			})
+
+			s.keepsVotes()
+
+			// A client cannot connect between the removal of the file and its return.
+			if seen := stopTraffic(); seen.Failed > 0 && s.network == "tcp" {
+				t.Errorf("%d of %d requests have failed: %v", seen.Failed, seen.Sent, seen.FirstError)
+			}
+		})
+	}
+}
+
+// The shell stands for a supervisor that takes exit status 0 for an intended stop, as Restart=on-failure does.
+func TestDeferredExitUnderSupervisor(t *testing.T) {
+	s := install(t, "exits", "SUPERVISOR_ENABLED=1")
+	s.Start(s.Command("sh", "-c", "for start in 1 2 3 4; do ./app && break; done"))
+	s.wantVotes(previous, 0)
+	s.vote()
+
+	s.keepsVotes()
+	if strings.Contains(s.ServerLog(), "the watchdog starts") {
+		t.Error("the server did not notice its supervisor")
+	}
+}
+
+func TestAutomaticRollbackRunsDeferredCalls(t *testing.T) {
+	t.Parallel()
+	for _, habits := range []string{"waits for workers", "exits"} {
+		t.Run(habits, func(t *testing.T) {
+			s := start(t, habits)
+			s.WriteFile(release+" is never ready", nil, 0o644)
+
+			s.begin(upgradeCommand)()
+			s.wantVotes(previous, 1)
+			if !strings.Contains(s.ServerLog(), release+" has saved") {
+				t.Error("the failed binary has not run its deferred calls")
+			}
+		})
+	}
+}
+
+func TestHandOverRunsDeferredCallsWhenTheOldProcessEnds(t *testing.T) {
+	t.Parallel()
+	for _, habits := range []string{"waits for workers", "removes its socket", "removes its socket,exits"} {
+		t.Run(habits, func(t *testing.T) {
+			s := start(t, "hands over,"+habits)
+			oldPID := s.Processes()[0]
+
+			s.run(upgradeCommand, 0)
+			s.AwaitLog(previous + " has saved")
+			s.Await("the old process has exited", func() bool {
+				_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", oldPID))
+				return err != nil
+			})
+
+			s.wantVotes(release, 0)
+			if status := s.run("status --strict", 0); strings.Contains(status, " cut") {
+				t.Errorf("the status reports cut work: %s", status)
+			}
+		})
+	}
+}
+
+func TestFailedHandOverRunsNoDeferredCallsOfTheOldProcess(t *testing.T) {
+	s := start(t, "hands over")
+	s.WriteFile(release+" is never ready", nil, 0o644)
+
+	s.begin(upgradeCommand)()
+	s.wantVotes(previous, 1)
+	if strings.Contains(s.ServerLog(), previous+" has saved") {
+		t.Error("the old process has run its deferred calls")
+	}
+}
+
+func TestCopyHasWhatDeferredCallsSave(t *testing.T) {
+	s := install(t, "daemon,copies its data")
+	s.WriteFile("votes", []byte("0"), 0o600)
+	s.Start(s.Command("./app"))
+	s.wantVotes(previous, 0)
+	s.vote()
+
+	s.run(upgradeCommand, 0)
+	s.vote()
+
+	// The deferred save of the newer version must not overwrite the restored copy either.
+	s.begin("rollback --yes --watch --restore-data")()
+	s.wantVotes(previous, 1)
+}
+
+func TestSIGTERMDuringDeferredCallsStopsTheServer(t *testing.T) {
+	s := start(t, "waits for workers,waits for a file")
+	pid := s.Processes()[0]
+	wait := s.begin("restart --yes --watch=false")
+	s.AwaitLog("a deferred call waits")
+	wait()
+
+	// Signals of one kind can merge, so this one differs from the one that the server sends itself.
+	s.Must(syscall.Kill(pid, syscall.SIGINT))
+	s.Must(syscall.Kill(pid, syscall.SIGTERM))
+	s.WriteFile("proceed", nil, 0o644)
+
+	s.Await("the server has exited", func() bool { return len(s.Processes()) == 0 })
+	if !strings.Contains(s.ServerLog(), previous+" has saved") || s.Crashed() {
+		t.Error("the server has not saved its votes and exited cleanly")
+	}
+}
+
+func TestUnfinishedDeferredCallsAreReported(t *testing.T) {
+	s := start(t, "waits for a file", "STOP_TIMEOUT=1s")
+
+	output := s.run(upgradeCommand, upgradecmd.CodeAlarm)
+	if !strings.Contains(output, "the deferred calls of main have not finished") {
+		t.Errorf("the result does not name the cause: %s", output)
+	}
+	s.AwaitLog("main.awaitFile")
+}
+
+func TestCheckSaysIfDeferredCallsCannotRun(t *testing.T) {
+	t.Parallel()
+	for habits, wantWarning := range map[string]bool{
+		"only saves":                            false,
+		"serves in a goroutine":                 true,
+		"serves in a goroutine,daemon":          true,
+		"serves in a goroutine,has a Stop hook": false,
+	} {
+		t.Run(habits, func(t *testing.T) {
+			output := start(t, habits).run("check", 0)
+			if got := strings.Contains(output, "the deferred calls of main do not run"); got != wantWarning {
+				t.Errorf("warns = %v, want %v: %s", got, wantWarning, output)
+			}
+		})
+	}
+}
+
+func TestStopHookReplacesDeferredCalls(t *testing.T) {
+	s := start(t, "has a Stop hook")
+	s.run(upgradeCommand, 0)
+	s.wantVotes(release, 0)
+}
