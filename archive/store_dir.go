@@ -94,6 +94,13 @@ func (d *Dir) mkdirAll(dir string) error {
 	return d.fsys.MkdirAll(dir, 0o700)
 }
 
+// disown passes what was just created at path to durable.Disown, if that is in the local file system.
+func (d *Dir) disown(path string) {
+	if d.LocalPath() != "" {
+		durable.Disown(path)
+	}
+}
+
 // blobs returns the directory that holds the complete files, which are named by their digest.
 func (d *Dir) blobs() string { return filepath.Join(d.path, "sha256") }
 

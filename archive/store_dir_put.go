@@ -128,9 +128,7 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 		if err != nil {
 			return nil, "", false, err
 		}
-		if d.LocalPath() != "" {
-			durable.Disown(temp)
-		}
+		d.disown(temp)
 
 		// A Sweep may find the new file before it is locked. The file is usable only if that has not happened.
 		if hasLock, usable := d.lockAgainstSweep(f, temp); usable {
@@ -191,7 +189,11 @@ func (d *Dir) publish(temp string, digest Digest) error {
 // makeShardDir creates dir, the directory of a blob, unless it exists. It also recreates the parent, which a cleaner of
 // old files may have removed while it was empty.
 func (d *Dir) makeShardDir(dir string) error {
-	err := d.mkdirAll(dir)
+	err := d.fsys.Mkdir(dir, 0o700)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = d.mkdirAll(dir)
+	}
+	d.disown(dir)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}

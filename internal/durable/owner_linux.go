@@ -18,7 +18,7 @@ func disown(path, replaced string) {
 	}
 
 	// The directory's owner can replace any name in it. So open both, and then decide by what was opened.
-	dir, err := unix.Open(filepath.Dir(path), unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	dir, err := unix.Open(filepath.Dir(path), unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return
 	}

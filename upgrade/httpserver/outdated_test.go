@@ -72,6 +72,56 @@ func TestRefuseOutdatedKeepsTheLibrarysRoutes(t *testing.T) {
 	}
 }
 
+func TestOutdatedMemberRefusesByDefault(t *testing.T) {
+	backend := fleettest.NewMemory(fleettest.MemoryConfig{})
+	s := config(t)
+	s.Fleet = backend.Handle()
+	s.Health = "/balancer"
+	s.HealthDelay = -1
+	s.Admin = func(*http.Request) error { return nil }
+	host, _ := begin(t, s, &http.Server{Handler: appHandler})
+	awaitAnswer(t, host, "/orders", "200 host: /orders")
+
+	second := &http.Server{Handler: appHandler}
+	listener, err := s.Sockets.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Sockets.Attach(second); err != nil {
+		t.Fatal(err)
+	}
+	go second.Serve(listener)
+	defer second.Close()
+
+	migrate(t, backend)
+	awaitAnswer(t, host, "/orders", "503 outdated")
+	awaitAnswer(t, listener.Addr().String(), "/orders", "503 outdated")
+	awaitAnswer(t, host, "/balancer", "503 outdated")
+	awaitAnswer(t, host, "/livez", "200 host: /livez")
+	awaitAnswer(t, host, "/metrics", "200 host: /metrics")
+	if code, body := get(t, "http://"+host+statusPath); code != http.StatusOK {
+		t.Errorf("the status: %d %s", code, body)
+	}
+	if code, _ := get(t, "http://"+host+"/orders", "User-Agent", "kube-probe/1.30"); code != http.StatusServiceUnavailable {
+		t.Errorf("a client that poses as a probe gets %d", code)
+	}
+}
+
+func TestRefuseOutdatedReplacesTheDefault(t *testing.T) {
+	backend := fleettest.NewMemory(fleettest.MemoryConfig{})
+	s := config(t)
+	s.Fleet = backend.Handle()
+	mux := http.NewServeMux()
+	mux.Handle("/", appHandler)
+	mux.Handle("/orders", s.RefuseOutdated(appHandler))
+	host, _ := begin(t, s, &http.Server{Handler: mux})
+	awaitAnswer(t, host, "/orders", "200 host: /orders")
+
+	migrate(t, backend)
+	awaitAnswer(t, host, "/orders", "503 outdated")
+	awaitAnswer(t, host, "/catalog", "200 host: /catalog")
+}
+
 // A slowFleet takes a while for every read of its record.
 type slowFleet struct{ upgrade.Fleet }
 

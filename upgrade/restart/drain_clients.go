@@ -236,7 +236,10 @@ func (s *Sockets) endOverdueDrain(ctx context.Context, d *drain) error {
 	if s.config().CutRequests {
 		return nil
 	}
-	return s.busyError()
+
+	left := s.busyError()
+	s.logClients(left.Requests, left.conns)
+	return left
 }
 
 // drainConnections makes one pass of the last step of Drain. It freezes idle connections, which means that the server

@@ -89,7 +89,7 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 	if !errors.As(err, &busy) || len(busy.Requests) != 1 || busy.Half != 1 || busy.Requests[0].Path != "/upload" || busy.Requests[0].Method != "POST" || busy.Requests[0].Age <= 0 {
 		t.Fatalf("error %v, want a BusyError with the upload and half a request", err)
 	}
-	if !strings.Contains(err.Error(), "1 request is still in flight: POST /upload (") || strings.Contains(err.Error(), "secret") {
+	if !strings.Contains(err.Error(), "1 request is still in flight: POST (") || strings.Contains(err.Error(), "secret") {
 		t.Errorf("error %q", err)
 	}
 	close(leave)
@@ -112,7 +112,7 @@ func TestDrainNamesUnattachedServers(t *testing.T) {
 		_, err := s.Drain(t.Context())
 		var busy *BusyError
 		if !errors.As(err, &busy) || busy.Unattached != 1 || busy.Restless != 0 ||
-			!strings.Contains(err.Error(), "from "+c.LocalAddr().String()) {
+			!strings.Contains(err.Error(), "to "+c.RemoteAddr().String()) || strings.Contains(err.Error(), c.LocalAddr().String()) {
 			t.Errorf("Drain returned %v", err)
 		}
 		c.Close()

@@ -249,8 +249,8 @@ func TestNever(t *testing.T) {
 		if err := ping(c); err != nil {
 			t.Error(err)
 		}
-		if !strings.Contains(err.Error(), fmt.Sprintf("from %v to %v", c.LocalAddr(), c.RemoteAddr())) {
-			t.Errorf("%v is not named: %v", c.LocalAddr(), err)
+		if !strings.Contains(err.Error(), fmt.Sprintf("to %v", c.RemoteAddr())) {
+			t.Errorf("%v is not named: %v", c.RemoteAddr(), err)
 		}
 		c.Close()
 	}
@@ -277,22 +277,22 @@ func TestWarningsForetellTheDrain(t *testing.T) {
 		"busy": func(t *testing.T, config Config) (*Sockets, string) {
 			s := newSockets(t, config)
 			_, c, _ := busyClient(t, s)
-			return s, c.LocalAddr().String()
+			return s, c.RemoteAddr().String()
 		},
 		"silent": func(t *testing.T, config Config) (*Sockets, string) {
 			s, _ := local(t, config, streams)
-			return s, connected(t, lineServer(t, s)).LocalAddr().String()
+			return s, connected(t, lineServer(t, s)).RemoteAddr().String()
 		},
 		"stream": func(t *testing.T, config Config) (*Sockets, string) {
 			s, addr := local(t, config, streams)
 			begin(t, addr, "text/event-stream")
-			return s, "GET /events"
+			return s, "GET ("
 		},
 		"download": func(t *testing.T, config Config) (*Sockets, string) {
 			s, addr := local(t, config, streams)
 			begin(t, addr, "*/*")
 			time.Sleep(limit)
-			return s, "GET /events"
+			return s, "GET ("
 		},
 	}
 	for _, c := range []struct {

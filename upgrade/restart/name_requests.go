@@ -88,7 +88,7 @@ func (s *Sockets) logClients(requests []Request, conns []*tracker) {
 	}
 	stable.Sort(conns, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
 
-	paths := joinFirst(requests, func(r Request) string { return fmt.Sprintf("%.20q %.200q", r.Method, r.Path) })
+	paths := joinFirst(requests, func(r Request) string { return fmt.Sprintf("%.200q", r.Method+" "+r.Path) })
 	clients := joinFirst(conns, func(t *tracker) string {
 		if from, ok := t.raw.RemoteAddr().(*net.TCPAddr); ok {
 			return fmt.Sprintf("from %v to %v", from, t.raw.LocalAddr())

@@ -40,6 +40,7 @@ type BusyError struct {
 	Unattached int
 	ports      string // where the server has accepted those connections
 
+	conns  []*tracker    // those of Requests and Unattached, for the log
 	needed time.Duration // if not 0, the drain has given up early, because Requests would need about this long
 }
 
@@ -198,8 +199,7 @@ func (s *Sockets) connections() []*tracker {
 	return slices.AppendSeq(make([]*tracker, 0, len(s.conns)), maps.Keys(s.conns))
 }
 
-// busyError returns an error that describes the requests and connections that block the drain, and logs their
-// clients.
+// busyError returns an error that describes the requests and connections that block the drain.
 func (s *Sockets) busyError() *BusyError {
 	busy := &BusyError{Bound: s.config().DrainBound}
 	var opaque []*tracker // connections whose requests are invisible: hijacked, or of a server not passed to Attach
@@ -226,6 +226,6 @@ func (s *Sockets) busyError() *BusyError {
 	busy.Unattached = len(opaque)
 	busy.ports = describePorts(opaque)
 	sortByAge(busy.Requests)
-	s.logClients(busy.Requests, slices.Concat(withRequests, opaque))
+	busy.conns = slices.Concat(withRequests, opaque)
 	return busy
 }

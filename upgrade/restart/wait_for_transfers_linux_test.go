@@ -105,11 +105,18 @@ func (s *transferServer) routes() http.Handler {
 	hang := func(http.ResponseWriter, *http.Request) { <-s.Context().Done() }
 
 	mux := http.NewServeMux()
-	mux.HandleFunc("/file/", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, file) })
+
+	// Messages name a request by its pattern, so those that a test tells apart have their own.
+	for _, pattern := range []string{"/file/", "/file/a", "/file/second"} {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, file) })
+	}
+	for _, pattern := range []string{"/lines/", "/lines/a", "/lines/first", "/lines/later"} {
+		mux.Handle(pattern, repeat("application/x-ndjson", never))
+	}
+
 	mux.HandleFunc("/one-write", func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 128<<20)) })
 	mux.HandleFunc("/small", func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 2<<20)) })
 	mux.HandleFunc("/upload", func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) })
-	mux.Handle("/lines/", repeat("application/x-ndjson", never))
 	mux.Handle("/events", repeat(eventStreamType, never))
 	mux.Handle("/lines-until-drain", repeat("application/x-ndjson", s.Draining))
 	mux.HandleFunc("/hang", hang)
@@ -488,7 +495,7 @@ func TestDrainThatCannotWait(t *testing.T) {
 			if !errors.As(err, new(*BusyError)) {
 				t.Fatal(err)
 			}
-			for _, want := range []string{c.path, "from 127.", "CloseAfter", "HandOver"} {
+			for _, want := range []string{"the server's log", "CloseAfter", "HandOver"} {
 				if !strings.Contains(err.Error(), want) {
 					t.Errorf("the error does not name %s: %v", want, err)
 				}
