@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -48,7 +49,7 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 		return o.checkRollback(ctx, *v, *run, request)
 	}
 
-	ownSummary, checks := o.checker.ForRun(ctx, v, run.ID, release, request.Skip)
+	ownSummary, checks := o.checker.ForRun(ctx, v, run.ID, release, turn.WaiveIfAutomatic(request.By, request.Skip))
 
 	// A downgrade concerns the whole run, so a fleet cannot get around it by leaving out this member.
 	participants := v.Without(request.Forget)

@@ -182,7 +182,7 @@ type Config struct {
 	// minute. A requested shutdown ([Started.AskedToEnd]) never counts as a failed start.
 	StartTime time.Duration
 
-	// BakeTime is how long after an upgrade the members roll back a failing binary, whether or not Readable is set. The
+	// BakeTime is how long after an upgrade the members roll back a failing binary, unless a database lacks a hook. The
 	// default is one hour for automatic updates, and otherwise none. The binary is rolled back, once, if it crashes
 	// StartLimit times, or is not ready for five minutes or half of BakeTime. In this time, every exit counts as a
 	// crash unless [Started.AskedToEnd] was called.
@@ -197,6 +197,8 @@ type Config struct {
 	// Readable returns nil if the given version, which ran earlier, can read the server's current data. A rollback
 	// calls it on each member before changing any, and is refused if it returns an error or takes more than ten
 	// seconds. If Readable is nil, every version is assumed to be compatible unless [Started.NoWayBack] was called.
+	// That is not assumed of an SQLite or bbolt file that the server writes to: without Readable, or a hook of package
+	// datacopy, an operator's upgrade is refused, and any other copies the file. See docs/reference/data.md.
 	//
 	// An error also prevents automatic rollback, and a nil result vouches for the data: see StartLimit and
 	// [AlwaysReadable]. For these purposes, a new binary calls Readable every two seconds while it is on trial or
@@ -208,9 +210,9 @@ type Config struct {
 	// until it returns, this member begins no upgrade or restart, and the status says so. Everything else goes on. At
 	// shutdown, [Orchestrator.Run] waits up to StopTimeout for it.
 	//
-	// While the commit is in the record, each process calls it until it returns nil, so it may be called again after a
-	// restart. Staging the next archive ends that: a member that was down, or whose call has failed or was interrupted,
-	// gets no further call until the next commit. Later releases must therefore cope with unfinished work.
+	// A call that fails or is interrupted is repeated until this member's next upgrade begins, and even one that has
+	// succeeded may be repeated after a restart. A member that is down until the next archive is staged gets no call.
+	// Later releases must therefore cope with unfinished work.
 	Committed func(ctx context.Context) error
 
 	// # Clusters

@@ -271,6 +271,30 @@ func TestCommittedHookIsNotRetriedOnADrainedMember(t *testing.T) {
 	})
 }
 
+func TestCommittedHookOutlastsTheNextStaging(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var repaired atomic.Bool
+		var successes atomic.Int32
+		hook := func(context.Context) error {
+			if !repaired.Load() {
+				return errors.New("the migration has failed")
+			}
+			successes.Add(1)
+			return nil
+		}
+		f := committedWith(t, "m2", hook, "m1", "m2", "m3")
+		Stage(t, f.At("m1"), "1.2.0")
+		time.Sleep(time.Minute)
+
+		repaired.Store(true)
+		time.Sleep(time.Minute)
+
+		if n := successes.Load(); n != 1 {
+			t.Errorf("the hook has succeeded %d times, want once", n)
+		}
+	})
+}
+
 func TestShutdownWaitsForTheCommittedHook(t *testing.T) {
 	tests := []struct {
 		name      string

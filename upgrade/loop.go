@@ -372,6 +372,7 @@ func (o *Orchestrator) updateComponents(ctx context.Context, v *decide.View) (ev
 	}
 
 	o.turn.NoteEnded(&v.Run)
+	o.turn.ResumeCommit(ctx, v)
 	o.turn.ListLocalRollback(ctx, v)
 	if err := o.trial.Observe(ctx, v); err != nil {
 		return 0, err

@@ -54,7 +54,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	p.listSteps()
 	p.report.Waves = o.planWaves(ctx, view, rules, opt, p.report, p.pending)
 	p.describeRestarts(ctx)
-	p.report.Data = o.data.Describe(&p.report, peerReports)
+	p.report.Data = o.data.Describe(ctx, &p.report, peerReports)
 	p.describeAnalysis(ctx)
 	p.describeOlderLibraries(ctx)
 
@@ -237,6 +237,7 @@ func (p *planner) describeAnalysis(ctx context.Context) {
 			Copies:       o.data.Copies(),
 			NoRollback:   o.c.StartLimit < 0,
 			Vouched:      o.checker.Vouches(),
+			Unchecked:    o.data.LacksHook(ctx),
 		}
 		p.report.Bake = observation.Describe(p.view)
 	}

@@ -8,34 +8,31 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // PrepareData copies, checks or restores the application's data files at startup. It is exported only for package
 // datacopy; applications call datacopy.Data.Prepare instead.
 func (s *Started) PrepareData(files *datafiles.Set) error {
-	guard := s.ensureGuard()
-	state := guard.Journal.Now()
+	if files.Late != "" {
+		s.lateData = files.Late
+		return nil
+	}
+
+	state := s.ensureGuard().Journal.Now()
 	onTrial := s.UpgradedFrom != ""
 	s.data = files
 	excludeCompanions(files, s.Program.Path, state.KnownCompanions())
 
-	err := files.Prepare(datafiles.Start{
-		Program:          s.Program.Path,
-		UpgradedFrom:     s.UpgradedFrom,
-		PutBackFrom:      s.PutBackFrom,
-		Run:              state.Run,
-		Rollback:         state.IsRollback() && onTrial,
-		PreviousIsLegacy: state.Run != "" && !state.KeepsCopies,
-		Optional:         state.CopyOptional,
-		Beside:           errors.Is(state.Broken, fs.ErrExist),
-		Progress:         s.StillStarting,
-		Baked:            guard.BackFromBake(),
-	})
+	start := dataStart(s.Identity.Version, s.preview())
+	start.Beside = errors.Is(state.Broken, fs.ErrExist)
+	start.Progress = s.StillStarting
+	err := files.Prepare(start)
 
 	// A failure in the bake time has restored this older binary, but it cannot read the data. Reinstall the newer one.
-	if guard.BackFromBake() && errors.Is(err, datafiles.ErrUnreadable) {
-		return errors.Join(err, guard.UndoBakeFailure(err))
+	if start.Baked && errors.Is(err, datafiles.ErrUnreadable) {
+		return errors.Join(err, s.guard.UndoBakeFailure(err))
 	}
 
 	// Only a binary on trial can be rolled back because of its data.
@@ -47,21 +44,56 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 	return s.withdrawForData(err)
 }
 
+// preview returns the facts of this start on which the data depends.
+func (s *Started) preview() *guard.Preview {
+	return &guard.Preview{
+		Program:      s.Program.Path,
+		Journal:      s.ensureGuard().Journal.Now(),
+		UpgradedFrom: s.UpgradedFrom,
+		PutBackFrom:  s.PutBackFrom,
+	}
+}
+
+// dataStart describes a start of version to the copies of its data.
+func dataStart(version string, preview *guard.Preview) datafiles.Start {
+	state := &preview.Journal
+	return datafiles.Start{
+		Program:          preview.Program,
+		UpgradedFrom:     preview.UpgradedFrom,
+		PutBackFrom:      preview.PutBackFrom,
+		Run:              state.Run,
+		Rollback:         state.IsRollback() && preview.UpgradedFrom != "",
+		PreviousIsLegacy: state.Run != "" && !state.KeepsCopies,
+		Optional:         state.CopyOptional,
+		Baked:            state.Bake.HasRemoved(preview.PutBackFrom),
+		Vouched:          state.VouchedFor == version,
+		Strict:           state.Databases.Concerns(version),
+		Progress:         func() {},
+	}
+}
+
 // withdrawForData rolls this binary on trial back at once, if err from preparing the data means that it cannot start.
 // It returns err, together with any error of that rollback.
 func (s *Started) withdrawForData(err error) error {
-	guard := s.ensureGuard()
 	const excused, notExcused = true, false
 	switch {
 	case errors.Is(err, datafiles.ErrNoCopy):
 		// The copy for a rollback has failed, which does not count against the release.
 		failure := journal.CauseOther.Failure("was not tried, for a reason unrelated to the release: %v", err)
-		return errors.Join(err, guard.Withdraw(failure, excused))
+		return errors.Join(err, s.guard.Withdraw(failure, excused))
 	case errors.Is(err, datafiles.ErrUnreadable):
 		failure := journal.CauseOther.Failure("refuses the data: %v", err)
-		return errors.Join(err, guard.Withdraw(failure, notExcused))
+		return errors.Join(err, s.guard.Withdraw(failure, notExcused))
 	}
 	return err
+}
+
+// hasOwnReadable reports whether the application has set Readable, rather than only package datacopy.
+func (c *Config) hasOwnReadable() bool {
+	if files := c.Started.data; files != nil && files.Attached.Load() {
+		return files.OwnHook.Load()
+	}
+	return c.Readable != nil
 }
 
 // excludeOwnFiles excludes the library's own files from the copies of the application's data. Those copies are made for

@@ -41,6 +41,7 @@ type Identity struct {
 //   - If this binary is newly installed and on trial, Probe durably counts the start. A release is therefore rolled
 //     back even if it exits before [Boot], for example on a flag that it no longer knows. Only starts with the server's
 //     arguments count, not other commands of the same binary.
+//   - It copies or restores an SQLite or bbolt database for which no hook vouches: see [Config.Readable].
 //
 // Crashes are also counted while an accepted binary is observed, and after a rollback for crashes. So that a shutdown
 // during startup is not mistaken for one, SIGTERM and SIGINT are then caught and raised again, from Probe until
@@ -62,6 +63,7 @@ func ProbeWith(id Identity, newReplacer func(Program) Replacer) {
 
 	watchdog.Run(restoreWith(newReplacer))
 	guard.AnswerProbe(guard.Identity(id), nil, features.OfBinaries()...)
+	prepareDatabasesAtProbe(id, newReplacer)
 	guard.Begin(guard.Identity(id), restoreWith(newReplacer))
 }
 
@@ -107,6 +109,7 @@ type Started struct {
 	fleet func() Fleet   // nil unless InFleet was called
 
 	runDeferred func(context.Context) error // see SetDeferredCalls
+	lateData    string                      // describes a setting about the data that was made too late, or is ""
 }
 
 // A Process tells [BootAt] how a server is restarted and when it has died. It is for simulated servers, and for servers
@@ -146,7 +149,10 @@ func Boot(id Identity) (*Started, error) { return BootWith(id, nil) }
 func BootWith(id Identity, newReplacer func(Program) Replacer) (*Started, error) {
 	s, err := guard.Boot(guard.Identity(id), restoreWith(newReplacer))
 	integrity.PostponeAtStart(s)
-	return wrapStarted(s, err)
+
+	started, err := wrapStarted(s, err)
+	started.prepareDatabasesAtBoot()
+	return started, err
 }
 
 // BootAt is like [Boot], for the binary at path and the given process. It is for tests, and for servers that upgrade a

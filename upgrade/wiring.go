@@ -124,7 +124,12 @@ func (o *Orchestrator) buildFiles(machine precheck.Machine, store tracking.Store
 		Copier:     c.Capabilities,
 		Log:        c.Logger,
 	})
-	o.data = turn.NewData(c.Started.data, o.started)
+	o.data = turn.NewData(o.started, turn.DataConfig{
+		Files:       c.Started.data,
+		HasReadable: c.hasOwnReadable(),
+		Replicated:  turn.ReplicatedIn(c.Cluster),
+		Log:         c.Logger,
+	})
 
 	o.trust = staging.Trust{Configured: c.policy(o.started), Journal: o.started.Journal}
 
@@ -393,6 +398,7 @@ func (c Config) machine(s *guard.Started, customReplacer bool) precheck.Machine 
 		StartableCalls: new(cutoff.Hook),
 		Privileges:     s.Start.Privileges,
 		Disabled:       c.disabledBy,
+		LateData:       c.Started.lateData,
 		Grant:          precheck.GrantOf(s.Program.Path, gainedCapabilities(s), s.Start.Privileges),
 	}
 }

@@ -83,6 +83,10 @@ const (
 	CheckSnapshotTrial = "snapshot-trial"
 )
 
+// CheckDataReadable is the ID to list among the skipped checks of a rollback, to confirm that its target can read a
+// database for which no hook vouches. No [Check] has this ID.
+const CheckDataReadable = "data-readable"
+
 // CheckBusy is the ID to list among the skipped checks to ignore the Busy hook and long requests, for which a server
 // postpones its upgrade. No [Check] has this ID.
 const CheckBusy = "busy"

@@ -204,13 +204,17 @@ func TestRunIsForgotten(t *testing.T) {
 	}
 }
 
-// Under a framework, Config.Data requires an explicit Boot, because an implicit one would copy the data too late.
-func TestDataNeedAnEarlyBoot(t *testing.T) {
-	s := &Server{Config: Config{Product: "hello", Version: "1.0.0"}}
+// Under a framework, an implicit Boot comes too late for Config.Data. The server starts all the same.
+func TestLateDataStopNoStart(t *testing.T) {
+	s := &Server{Config: Config{Product: "hello", Version: "1.0.0", Dir: t.TempDir()}}
 	s.Data.Path = filepath.Join(t.TempDir(), "data")
-	err := s.Main(func() error { _, err := s.Listen("tcp", "127.0.0.1:0"); return err })
-	if err == nil || !strings.Contains(err.Error(), "call Boot before the framework opens") {
-		t.Error(err)
+	var listenErr error
+	_ = s.Main(func() error {
+		_, listenErr = s.Listen("tcp", "127.0.0.1:0")
+		return errors.New("the test is over")
+	})
+	if listenErr != nil {
+		t.Error(listenErr)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"fmt"
 	"net"
 	"net/http"
 	"sync"
@@ -89,12 +88,19 @@ func New(c Config) *Server {
 // Call it before you open a database or anything else that another version also opens, and only if this process is
 // going to serve. Listen, ListenPacket and Run call it if necessary. A second call does nothing.
 func (s *Server) Boot() error {
+	const implicit = false
+	return s.boot(implicit)
+}
+
+// boot implements Boot. implicit is set if another method calls it.
+func (s *Server) boot(implicit bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.Sockets != nil {
 		return nil
 	}
 	c := s.settings()
+	c.AfterFramework = implicit && s.framework != nil
 	err := s.service.Boot(c)
 	s.Started = c.Started
 	s.Sockets = c.Sockets
@@ -113,16 +119,10 @@ func (s *Server) CatchUp(ctx context.Context) error {
 	return s.service.CatchUp(ctx, s.settings())
 }
 
-// bootImplicitly calls Boot for methods that need it. It fails if Config.Data is set under a framework and Boot is
-// still due, because the framework may already have migrated the data, which would make a copy worthless.
+// bootImplicitly calls Boot for methods that need it.
 func (s *Server) bootImplicitly() error {
-	s.mu.Lock()
-	late := s.Sockets == nil && s.framework != nil && s.Data.Path != ""
-	s.mu.Unlock()
-	if late {
-		return fmt.Errorf("daemon: Config.Data is set: call Boot before the framework opens %s, or no copy is made in time", s.Data.Path)
-	}
-	return s.Boot()
+	const implicit = true
+	return s.boot(implicit)
 }
 
 // runWithin is how long after Listen a warning is logged if Run has not been called.

@@ -30,9 +30,8 @@ type Config struct {
 	// wraps [ErrUnreadable]. Any other error aborts the start, because an I/O failure proves nothing about the data.
 	// Check must not modify the data.
 	//
-	// It is called after any rollback to this version, before the application opens the data. If Check is nil, the data
-	// is used unless it is missing, empty or has a different Format. The status then reports it as unchecked, and the
-	// copy is kept.
+	// It is called after any rollback to this version, before the application opens the data. If Check is nil, data that
+	// a failed trial has changed is replaced with its copy, unless Format or [upgrade.Config.Readable] vouches for it.
 	//
 	// Check vouches for the data, so that crashes cause a rollback even after the run: see [upgrade.Config.StartLimit].
 	Check func(path string) error

@@ -2,8 +2,8 @@
 //
 // A new version serves clients during its trial and may damage or migrate the data, so the data is copied before that
 // version opens it. The copy is kept as long as the previous binary. After a rollback, the previous version keeps the
-// current data if it can read it, so that no acknowledged write is lost. Otherwise the copy is restored and the newer
-// data is set aside. Once the trial is over, that happens only at the operator's request.
+// current data if a hook confirms that it can read it, so that no write is lost. Otherwise the copy is restored and the
+// newer data is set aside. Once the trial is over, that happens only at the operator's request.
 //
 // With packages httpserver and daemon, set their Config.Data. With manual wiring:
 //

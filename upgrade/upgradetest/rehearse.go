@@ -116,11 +116,15 @@ func Rehearse(t testing.TB, r Rehearsal) {
 	}
 	d := h.deployment
 	h.step("start", h.startAdvice(), d.start, d.verify)
+	h.allowMissingDataHook()
 	if c, ok := d.(*clustered); ok {
 		c.mix()
 	}
 	h.step("upgrade", "The new version must start, serve the data that the old version wrote, and be able to take the "+
 		"next release.", d.upgrade, d.verify)
+	if err := h.checkDataHook(); err != nil {
+		t.Fatalf("upgradetest: step \"upgrade\" failed: the new version would refuse its next upgrade, because %v", err)
+	}
 	h.step("restart", "The new version must start without inherited sockets, and recover all data from its files.",
 		h.restart, d.verify)
 	if !r.SkipRollback {
@@ -174,6 +178,8 @@ type rehearser struct {
 	signers    []string   // IDs of the keys with which the old version has verified that archive
 	summary    string     // describes the traffic of the current step
 	tempFiles  int        // the number of files that tempFile has created
+
+	upgradeFlags, rollbackFlags []string // for the commands that leave the old version, and return to it
 }
 
 // step runs and verifies one step of the rehearsal, and logs its duration. On failure it ends the test with advice.

@@ -17,7 +17,7 @@ func (s standalone) send() error { return s.request(s.server.Context(), s.server
 
 // upgrade installs the new version under traffic, and inspects the resulting status.
 func (s standalone) upgrade() error {
-	if err := s.watch("--yes", s.release); err != nil {
+	if err := s.watch(append([]string{"--yes", s.release}, s.upgradeFlags...)...); err != nil {
 		return err
 	}
 	status, err := s.server.status()
@@ -27,7 +27,9 @@ func (s standalone) upgrade() error {
 	return s.noteUpgrade(status)
 }
 
-func (s standalone) rollBack() error { return s.watch("rollback", "--yes", "--watch") }
+func (s standalone) rollBack() error {
+	return s.watch(append([]string{"rollback", "--yes", "--watch"}, s.rollbackFlags...)...)
+}
 
 // watch runs, under traffic, an upgrade command that blocks until its upgrade or rollback ends.
 func (s standalone) watch(args ...string) error {

@@ -69,7 +69,8 @@ var table = []row{
 	// The engine, from the top layer down.
 	{Package: "upgrade/internal/enginetest", Ours: []string{"..."}, Others: []string{hclog}},
 	{Package: "upgrade/internal/service",
-		Engine: []string{"machine/barrier", "machine/binfile", "machine/guard", "machine/precheck", "run/oldproc", "state/decide"},
+		Engine: []string{"machine/barrier", "machine/binfile", "machine/datafiles", "machine/guard", "machine/precheck",
+			"run/oldproc", "state/decide"},
 		Ours: []string{"archive", "cluster", "tracking", "internal/startup", "internal/wait",
 			"internal/lameduck", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi",
 			"internal/cutoff", "internal/traffic", "upgrade/upgradecmd", "internal/linger", "internal/durable",
@@ -259,6 +260,7 @@ var table = []row{
 		"examples/internal/show", "internal/freeport", "internal/localca"}, // only in the demo, as its TestWiring checks
 		Others: []string{"go.etcd.io/etcd", "go.etcd.io/raft"}},
 	{Package: "examples/raftkv/...", Ours: []string{"cluster/raftcluster", "upgrade/httpserver"}, Others: []string{raft, raftBolt}},
+	{Package: "examples/internal/accounts", Ours: []string{"upgrade/..."}, Others: []string{bbolt, raftBolt}},
 	{Package: "examples/internal/notes", Ours: []string{"upgrade/..."}, Others: []string{shellquote}},
 	{Package: "examples/internal/raftapp", Ours: []string{"cluster/raftcluster", "upgrade", "upgrade/httpserver"},
 		Others: []string{raft, raftBolt}},

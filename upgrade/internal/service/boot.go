@@ -50,7 +50,12 @@ func (s *Service) Boot(c *Config) error {
 	}
 
 	c.Started.InFleet(c.Fleet)
-	if err := s.prepareData(c); err != nil {
+	data := c.Data
+	if opened := openedData(c); opened != "" {
+		data = datacopy.Config{} // a copy would be worthless, and restoring one would pull the file from under the server
+		noteLateData(c, opened+" was opened before Boot, so Config.Data counts as unset")
+	}
+	if err := s.prepareData(c, data); err != nil {
 		return c.errorf("%w", err)
 	}
 
@@ -75,8 +80,7 @@ func (s *Service) Boot(c *Config) error {
 
 // prepareData copies the application's data before a new binary's trial, or checks and if necessary restores it after a
 // rollback. It does nothing without Config.Data, and excludes the library's own files.
-func (s *Service) prepareData(c *Config) error {
-	data := c.Data
+func (s *Service) prepareData(c *Config, data datacopy.Config) error {
 	if data.Path == "" {
 		return nil
 	}

@@ -42,6 +42,8 @@ type Config struct {
 
 	SyncTimeout, ShutdownTimeout, HealthDelay time.Duration
 
+	AfterFramework bool // Boot was left to a framework's start, by which time that may have opened the data
+
 	// Boot sets these, and Upgrade.Logger if that is nil.
 	Started *upgrade.Started
 	Sockets *restart.Sockets

@@ -128,7 +128,7 @@ func TestData(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Started.UpgradedFrom = "0.9.0"
-	if err := service.prepareData(c); err != nil {
+	if err := service.prepareData(c, c.Data); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := os.ReadFile(c.Data.Path + ".copy.0.9.0"); err != nil || string(b) != "notes" {

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 )
 
 // bootSettings are the settings that Boot has used. Of these, only the limits can still change.
@@ -29,7 +30,7 @@ func (c *Config) restartLimits() socketcontrol.Limits {
 }
 
 // applyLateSettings brings into effect what the application has set since Boot, and names what it has set too late. No
-// such mistake keeps the server from serving or upgrading, because released programs may contain it.
+// such mistake keeps the server from serving, because released programs may contain it.
 func (s *Service) applyLateSettings(c *Config) {
 	if s.booted == nil { // the application has set Started and Sockets itself
 		return
@@ -52,8 +53,25 @@ func (s *Service) applyLateSettings(c *Config) {
 
 	// The application may have opened the data by now, so it is too late to copy or restore it.
 	if field := changedDataField(&s.booted.data, &c.Data); field != "" {
-		log.Warn(field + " was set after Boot, and has no effect: set it right after New")
+		noteLateData(c, field+" was set after Boot, and counts as unset")
 	}
+}
+
+// openedData returns the path of data that Config.Data names, if the application has already opened it or may have.
+// Otherwise it returns "".
+func openedData(c *Config) string {
+	switch {
+	case c.Data.Path == "":
+		return ""
+	case c.AfterFramework:
+		return c.Data.Path
+	}
+	return datafiles.New(datafiles.Config{Path: c.Data.Path, Skip: c.Data.Skip}, Absolute(".")).OpenDatabase()
+}
+
+// noteLateData makes the checks before an upgrade fail, because of the mistake that text describes.
+func noteLateData(c *Config, text string) {
+	_ = c.Started.PrepareData(&datafiles.Set{Late: text}) // it only stores the text
 }
 
 // changedDataField returns the name of the first field that differs and concerns the copies, or "".

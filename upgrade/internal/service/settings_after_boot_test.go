@@ -49,17 +49,6 @@ func TestSettingsThatComeTooLateAreNamed(t *testing.T) {
 			wantLog: "Config.Restart.ListenConfig was set after Boot",
 		},
 		{
-			name:    "the data",
-			change:  func(_ *Service, c *Config) { c.Data.Path = "db" },
-			wantLog: "Config.Data.Path was set after Boot",
-		},
-		{
-			name:    "the check of the data",
-			atBoot:  datacopy.Config{Path: "db"},
-			change:  func(_ *Service, c *Config) { c.Data.Check = check },
-			wantLog: "Config.Data.Check was set after Boot",
-		},
-		{
 			name: "the fleet",
 			change: func(s *Service, c *Config) {
 				c.Fleet = func() upgrade.Fleet { return nil }

@@ -13,6 +13,7 @@ import (
 type Plan struct {
 	Length       time.Duration // the bake time
 	Vouched      bool          // as in observation.Facts
+	Unchecked    bool          // the server has a database without a hook
 	To           string        // the new version
 	OlderLibrary bool          // the new binary has an older library version, without a bake time
 	Copies       bool          // the library keeps copies of the data
@@ -31,7 +32,7 @@ func (p Plan) Describe(v *decide.View) []string {
 	// the data, and automatic rollback is on.
 	if p.Length <= 0 {
 		observed := "after the run " + p.To + " is observed for " + limits.ObservationTime.String()
-		if p.Vouched && !p.NoRollback {
+		if p.Vouched && !p.Unchecked && !p.NoRollback {
 			return []string{observed + "; it is rolled back if it keeps crashing"}
 		}
 		return []string{observed + "; crashes only raise the alarm, since no hook vouches for the data"}
@@ -41,6 +42,10 @@ func (p Plan) Describe(v *decide.View) []string {
 	if p.NoRollback {
 		return []string{monitored + "; a failure only raises the alarm, " +
 			"since the server's start limit turns automatic rollback off"}
+	}
+
+	if p.Unchecked {
+		return []string{monitored + "; a failure only raises the alarm, unless a hook of it vouches for the database"}
 	}
 
 	sentences := []string{monitored + ", and rolled back once if it keeps crashing or stays unhealthy"}

@@ -20,6 +20,7 @@ const (
 	aspectFeed       = "feed"
 	aspectKeys       = "keys"
 	aspectRestart    = "restart"
+	aspectSigners    = "signers"
 )
 
 // A Config has the settings of the running binary: see upgrade.Config.
@@ -59,7 +60,7 @@ func New(c Config) *Check {
 	}
 
 	// The restart method comes last, because its check waits until the binary is healthy.
-	k.due = []string{aspectCompanions, aspectFeed, aspectKeys, aspectRestart}
+	k.due = []string{aspectCompanions, aspectFeed, aspectKeys, aspectSigners, aspectRestart}
 
 	k.before = j.Predecessor
 	if k.before.Passed == nil {
@@ -98,6 +99,10 @@ func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor 
 		result.Signers = k.newerSigners(verifiedFeed, next)
 	}
 
+	if address == "" {
+		result.Signers = k.signersOf(next)
+	}
+
 	if slices.Contains(skip, precheck.NextUpgrade) {
 		return result // with no aspect passed, the next binary only warns
 	}
@@ -110,6 +115,9 @@ func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor 
 	}
 	if verifiedFeed != nil { // the running binary's keys have verified it
 		result.Passed = append(result.Passed, aspectKeys)
+	}
+	if address == "" { // with a feed, that shows better whether a key was rotated
+		result.Passed = append(result.Passed, aspectSigners)
 	}
 	if !slices.Contains(skip, precheck.Restarts) {
 		result.Passed = append(result.Passed, aspectRestart)
@@ -126,13 +134,20 @@ func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Sett
 		return companionsFault
 	}
 
-	// The new binary's keys are tested against the copy of the feed that this process has verified.
-	verifiedFeed := k.currentCopy()
 	nextKeys := parseKeys(next.Keys)
-	if verifiedFeed == nil || len(nextKeys) == 0 {
+	if len(nextKeys) == 0 {
 		return ""
 	}
-	keysFault := k.keysFault(verifiedFeed.File, nextKeys, k.newerSigners(verifiedFeed, rel))
+
+	// The new binary's keys are tested against the copy of the feed that this process has verified, or else against
+	// the signatures of its own archive.
+	var keysFault string
+	address, _ := k.c.Feed()
+	if verifiedFeed := k.currentCopy(); verifiedFeed != nil {
+		keysFault = k.keysFault(verifiedFeed.File, nextKeys, k.newerSigners(verifiedFeed, rel))
+	} else if address == "" {
+		keysFault = signersFault(nextKeys, rel.SignedBy, k.signersOf(rel))
+	}
 	if keysFault == "" || !k.probeShowsRealKeys(ctx) {
 		return ""
 	}
@@ -191,6 +206,12 @@ func (k *Check) checkAspect(ctx context.Context, aspect string) (fault, warning 
 		return k.checkFeed(address)
 	case aspectKeys:
 		return k.checkKeys(address)
+	case aspectSigners:
+		if fault, warning := k.checkKeys(address); fault != "" || warning != "" {
+			return "", "" // that aspect has reported the keys
+		}
+		saved := k.c.Started.Journal.Now()
+		return signersFault(k.c.ArchiveKeys, saved.SignedBy(saved.New), k.before.Signers), ""
 	case aspectRestart:
 		return k.c.Machine.RestartFault(ctx), ""
 	}

@@ -598,6 +598,36 @@ func TestKeyRotationPasses(t *testing.T) {
 	})
 }
 
+func TestWrongKeyWithoutAFeed(t *testing.T) {
+	tests := []struct {
+		name          string
+		keys          func(*scene) []archive.PublicKey
+		wantInstalled string
+	}{
+		{name: "another key", wantInstalled: "1.0.0",
+			keys: func(s *scene) []archive.PublicKey { return []archive.PublicKey{s.other.Public()} }},
+		{name: "a mistyped key", wantInstalled: "1.0.0",
+			keys: func(s *scene) []archive.PublicKey { return []archive.PublicKey{mistyped(s.T, s.site.Key.Public())} }},
+		{name: "a rotation", wantInstalled: "1.1.0",
+			keys: func(s *scene) []archive.PublicKey { return []archive.PublicKey{s.other.Public(), s.site.Key.Public()} }},
+	}
+	for _, tc := range tests {
+		InBubble(t, tc.name, func(t *testing.T) {
+			s := newScene(t)
+			s.old = func(config *upgrade.Config) { config.Feed = "" }
+			s.next = func(config *upgrade.Config) {
+				config.Feed = ""
+				config.Keys = tc.keys(s)
+			}
+
+			s.upload("1.1.0", s.site.Key)
+			s.RunToEnd()
+
+			s.wantInstalled(tc.wantInstalled)
+		})
+	}
+}
+
 // A dead end that cannot be rolled back must not reach the other members.
 func TestRunStopsWithoutARollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

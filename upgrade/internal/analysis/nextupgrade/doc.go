@@ -7,6 +7,7 @@
 //	companions  a name is invalid
 //	feed        it has none, and the predecessor had one
 //	keys        they do not verify the copy of the feed that the predecessor verified
+//	signers     it trusts no key that has verified its own archive, and the predecessor had no feed
 //	restart     the Check of its restart method fails
 //
 // Before the restart, the predecessor writes the aspects that it passes to the journal ([Check.Result]). The new binary

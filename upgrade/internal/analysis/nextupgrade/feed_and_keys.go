@@ -37,14 +37,18 @@ func (k *Check) currentCopy() *feed.Signed {
 // newerSigners returns the trusted keys that have signed the release next, to allow for a key rotation. A new binary
 // that trusts one of them is accepted even if it cannot verify the stored release feed, because the maintainer can sign
 // the next feed with that key.
-func (k *Check) newerSigners(verified *feed.Signed, next archive.Release) (keys []string) {
+func (k *Check) newerSigners(verified *feed.Signed, next archive.Release) []string {
 	if _, err := feed.Open(verified.File, "", k.c.ArchiveKeys); err != nil {
 		return nil // the stored feed was not signed by a release key
 	}
 	if verified.Find(next.Manifest.Version) != nil {
 		return nil // the stored feed already lists next, so no rotation lies between them
 	}
+	return k.signersOf(next)
+}
 
+// signersOf returns the trusted keys that have signed the release next.
+func (k *Check) signersOf(next archive.Release) (keys []string) {
 	for _, key := range k.c.ArchiveKeys {
 		if slices.Contains(next.SignedBy, key.ID()) {
 			keys = append(keys, key.String())
@@ -86,12 +90,12 @@ func (k *Check) checkFeed(address string) (fault, warning string) {
 // The results are those of checkAspect.
 func (k *Check) checkKeys(address string) (fault, warning string) {
 	if address == "" || k.feedCopy == nil {
-		return "", k.signersWarning()
+		return "", ""
 	}
 
 	why := k.keysFault(k.feedCopy, k.keys(), k.before.Signers)
 	if why == "" {
-		return "", k.signersWarning()
+		return "", ""
 	}
 	if archive.DigestOf(k.feedCopy) != k.before.FeedSum {
 		return "", why // this is not the copy that the predecessor verified
@@ -122,17 +126,21 @@ func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []
 	return fmt.Sprintf(format, strings.Join(ids, " "))
 }
 
-// signersWarning returns a warning if the running binary trusts none of the keys that signed its own release. That is no
-// failure, because a maintainer may sign a last release with the key that it drops.
-func (k *Check) signersWarning() string {
-	j := k.c.Started.Journal.Now()
-	signers := j.SignedBy(j.New)
+// signersFault describes the fault of a binary that trusts keys, if none of them is among signers, the IDs of the keys
+// that have verified its own release. Otherwise it returns "". exact lists those keys in full, if they are known,
+// because a mistyped key may have the right ID.
+func signersFault(keys []archive.PublicKey, signers, exact []string) string {
 	if len(signers) == 0 {
 		return ""
 	}
 
-	hasSigned := func(key archive.PublicKey) bool { return slices.Contains(signers, key.ID()) }
-	if slices.ContainsFunc(k.c.ArchiveKeys, hasSigned) {
+	hasSigned := func(key archive.PublicKey) bool {
+		if len(exact) > 0 {
+			return slices.Contains(exact, key.String())
+		}
+		return slices.Contains(signers, key.ID())
+	}
+	if slices.ContainsFunc(keys, hasSigned) {
 		return ""
 	}
 	return fmt.Sprintf("does not trust the key that verified its own archive, %s; the next release needs another",

@@ -2,11 +2,16 @@ package datafiles
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 )
+
+// unknownVersion stands in messages for the version that has used the data, if its name is not known.
+const unknownVersion = "another version"
 
 // TakeBack ensures that this version can read the data after a failed hand-over, in which another binary used it. It
 // can be repeated after an interruption at any point.
@@ -16,16 +21,13 @@ func (s *Set) TakeBack() error {
 	if err != nil {
 		return err
 	}
-	const afterTrial = true
-	return s.reclaim(l, n, "", afterTrial)
+	return s.reclaim(l, n, Start{PutBackFrom: unknownVersion})
 }
 
-// reclaim checks data that another version, named by other, may have used since this version last ran, and records the
-// outcome. If the data is unreadable and that version has just failed its trial (afterTrial), the copy is restored.
-func (s *Set) reclaim(l layout, stored note, other string, afterTrial bool) (err error) {
-	if other == "" {
-		other = "another version"
-	}
+// reclaim checks data that another version may have used since this version last ran, and records the outcome. If that
+// version has just failed its trial, and the data is unreadable or nothing vouches for it, the copy is restored.
+func (s *Set) reclaim(l layout, stored note, start Start) (err error) {
+	afterTrial := start.PutBackFrom != ""
 	l.releaseSpace()
 
 	if s.shouldUndoRestore(l, stored.Undo, afterTrial) {
@@ -40,7 +42,7 @@ func (s *Set) reclaim(l layout, stored note, other string, afterTrial bool) (err
 		}
 	}
 
-	next, err := s.reviewData(l, stored, other, afterTrial)
+	next, err := s.reviewData(l, stored, start)
 	if err != nil || next == stored {
 		return err
 	}
@@ -65,9 +67,9 @@ func (n note) showsTrial(version string) bool {
 	return n.Undo.For == version || judgedInRun || n.Trial != ""
 }
 
-// reviewData checks the data if the version other may have changed it, and returns the state that replaces stored.
-// afterTrial is set if other has just failed its trial.
-func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (note, error) {
+// reviewData checks the data if another version may have changed it, and returns the state that replaces stored.
+func (s *Set) reviewData(l layout, stored note, start Start) (note, error) {
+	afterTrial := start.PutBackFrom != ""
 	latest, found := l.latest(s.Version)
 
 	// The note marks a copy as Unjudged if the copy is too old to restore without asking the operator.
@@ -77,7 +79,7 @@ func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (
 	undecided := latest.infix == copyInfix || needsConsent
 	if found && undecided {
 		mayRestore := afterTrial && !needsConsent
-		return s.keepOrRestore(l, latest, other, mayRestore)
+		return s.keepOrRestore(l, latest, start, mayRestore)
 	}
 
 	next := stored.withoutPendingDecision(s.Version)
@@ -88,7 +90,7 @@ func (s *Set) reviewData(l layout, stored note, other string, afterTrial bool) (
 	// The other version has failed its trial, and there is no copy from that trial to compare the data with.
 	var err error
 	uncopied := s.NoCopy || stored.Uncopied
-	next.Outcome, err = s.checkWithoutCopy(l, next.Outcome, latest, other, uncopied)
+	next.Outcome, err = s.checkWithoutCopy(l, next.Outcome, latest, start.PutBackFrom, uncopied)
 	return next, err
 }
 
@@ -184,11 +186,24 @@ func (l layout) refuseWithCopy(n note, why error) error {
 	return l.refuse(n, why, remedy)
 }
 
-// keepOrRestore decides after a rollback what to do with data that the version other has used. It keeps the data if
-// this version can read it or it equals the copy k. Otherwise it restores k, or returns an error if that is unsafe or
+// keepOrRestore decides after a rollback what to do with data that another version has used. It keeps the data if a
+// hook vouches for it or it equals the copy k. Otherwise it restores k, or returns an error if that is unsafe or
 // mayRestore is false. The returned note holds the outcome.
-func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool) (note, error) {
+func (s *Set) keepOrRestore(l layout, k keptCopy, start Start, mayRestore bool) (note, error) {
+	other := cmp.Or(start.PutBackFrom, unknownVersion)
 	result, err := s.judge(l, k.path)
+	if result.undecided() {
+		switch {
+		case result.sameFormat || start.Vouched:
+			result.checked = true
+		case !s.needsVouching(l, start, mayRestore):
+		case mayRestore:
+			result.bad = fmt.Errorf("%s has changed them, and %w", other, errUnvouched)
+		default:
+			result.bad = fmt.Errorf("%s has changed them, and %w; if it can, remove the copy", other, errUnvouched)
+		}
+	}
+
 	needsRestore := result.bad != nil && !result.same
 	forbidden := needsRestore && !mayRestore
 	if err != nil || forbidden {
@@ -205,6 +220,26 @@ func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool)
 	kept, err := s.keepData(l, k, other, result)
 	return note{Outcome: kept}, err
 }
+
+var errUnvouched = errors.New("no hook confirms that this version can read them")
+
+// needsVouching reports whether this version must not use changed data for which no hook vouches. mayRestore is set if
+// the other version has just failed its trial, so that the copy is recent.
+func (s *Set) needsVouching(l layout, start Start, mayRestore bool) bool {
+	order, ordered := version.Compare(start.PutBackFrom, s.Version)
+	switch {
+	case ordered && order < 0:
+		return false // a rollback has failed, and this version has read the data of the older one before
+	case start.Baked:
+		return false // the copy is old, and the other version has found nothing against its rollback
+	case s.holdsRaftState(l):
+		return false // no copy may be restored
+	}
+	return mayRestore || start.Strict
+}
+
+// holdsRaftState reports whether restoring a copy would lose acknowledged raft state. No store of raft is detected.
+func (s *Set) holdsRaftState(l layout) bool { return !s.detected && l.Replicated && l.looksLikeRaft() }
 
 // keepData continues with the data that another version, named by other, has used, and returns the outcome. It removes
 // the copy k if result, the verdict on the data, shows that the copy is redundant.
@@ -240,7 +275,7 @@ func (s *Set) keepData(l layout, k keptCopy, other string, result verdict) (outc
 // restoreAfterTrial replaces the data with the copy k, unless that is unsafe or useless. unreadable is the reason why
 // this version cannot use the data. The returned note holds the outcome.
 func (s *Set) restoreAfterTrial(l layout, k keptCopy, unreadable error) (note, error) {
-	if l.Replicated && l.looksLikeRaft() {
+	if s.holdsRaftState(l) {
 		return note{}, fmt.Errorf("the data in %s: %w; the copy is not restored: "+
 			"this member would lose acknowledged raft state; "+
 			"remove the member from the cluster, and let it join again with an empty directory", l.path, unreadable)
@@ -258,6 +293,9 @@ func (s *Set) restoreAfterTrial(l layout, k keptCopy, unreadable error) (note, e
 
 	plan := note{Move: move{Out: l.asidePath(), In: k.path}}
 	plan.Outcome = l.replaced(outcome{For: s.Version}, plan.Move)
+	if errors.Is(unreadable, errUnvouched) {
+		plan.Outcome.Text += "; no hook confirms that " + s.Version + " can read those"
+	}
 	since := l.measure(k.path).written.Format(time.RFC3339)
 	state, err := l.completeMove(plan)
 	if err != nil {
@@ -289,7 +327,7 @@ func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 		return note{}, result.bad
 	case result.same:
 		report = l.unchanged(s.Version, l.path, result)
-	case result.checked || result.sameFormat:
+	case result.checked || result.sameFormat || start.Vouched:
 		report = checked(s.Version, start.UpgradedFrom)
 	default:
 		// Date the copy first, so that the outcome has its permanent path.

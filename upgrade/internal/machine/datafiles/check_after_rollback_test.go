@@ -1,6 +1,7 @@
 package datafiles
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"strings"
@@ -14,14 +15,20 @@ func TestTakeBack(t *testing.T) {
 	const kept, unchecked, replaced = tracking.DataKept, tracking.DataUnchecked, tracking.DataReplaced
 	for _, c := range []struct {
 		name, hooks, copy, data string
+		from                    string // the version that was rolled back, if not 2
 		want, outcome           string
 		wantErr                 string // part of the expected error
 	}{
 		{name: "never opened", hooks: "check", copy: "-", data: "good", want: "good", outcome: kept},
 		{name: "not changed", copy: "good", data: "good", want: "good", outcome: kept},
 		{name: "written to", hooks: "check", copy: "good", data: "good, more", want: "good, more", outcome: kept},
-		{name: "not checked", copy: "good", data: "evil", want: "evil; saved.1: good", outcome: unchecked},
-		{name: "same format", hooks: "format", copy: "good a", data: "evil a", want: "evil a; saved.1: good a", outcome: unchecked},
+		{name: "nobody vouches", copy: "good", data: "evil", want: "good; aside.: evil", outcome: replaced},
+		{name: "Readable vouches", hooks: "readable", copy: "good", data: "evil", want: "evil", outcome: kept},
+		{name: "Check overrules Readable", hooks: "readable check", copy: "good", data: "bad", want: "good; aside.: bad",
+			outcome: replaced},
+		{name: "written by an older version", from: "0", copy: "good", data: "evil", want: "evil; saved.1: good",
+			outcome: unchecked},
+		{name: "same format", hooks: "format", copy: "good a", data: "evil a", want: "evil a", outcome: kept},
 		{name: "other format", hooks: "format", copy: "good a", data: "good b", want: "good a; aside.: good b", outcome: replaced},
 		{name: "other format, readable", hooks: "check format", copy: "good a", data: "good b",
 			want: "good b; saved.1: good a", outcome: kept},
@@ -44,7 +51,7 @@ func TestTakeBack(t *testing.T) {
 				put(t, s.Path+".copy.1", c.copy, form)
 				put(t, s.Path+".copy.1"+unfinishedSuffix, "goo", file)
 				for range 2 { // every start sees the rollback, until one reaches Run
-					d, err := s.try("1", Start{PutBackFrom: "2"})
+					d, err := s.try("1", Start{PutBackFrom: cmp.Or(c.from, "2"), Vouched: strings.Contains(c.hooks, "readable")})
 					if (err != nil) != (c.wantErr != "") || err != nil && !strings.Contains(err.Error(), c.wantErr+s.Path) {
 						t.Fatalf("put back: %v, want %q", err, c.wantErr)
 					}
@@ -60,6 +67,23 @@ func TestTakeBack(t *testing.T) {
 			})
 		})
 	}
+}
+
+// After its successor was accepted, a version refuses a changed database until the operator removes or restores the copy.
+func TestUnvouchedDatabaseAfterAcceptance(t *testing.T) {
+	s := newSite(t, file)
+	s.Check = nil
+	s.put("evil")
+	put(t, s.Path+".copy.1", "good", file)
+
+	if _, err := s.try("1", Start{Strict: true}); !errors.Is(err, errUnvouched) {
+		t.Fatalf("the start has returned %v", err)
+	}
+	s.wantKept("evil; copy.1: good")
+
+	s.must(os.Remove(s.Path + ".copy.1"))
+	s.start("1", Start{Strict: true})
+	s.wantKept("evil")
 }
 
 // An I/O error is no evidence about the data, which stays in place.

@@ -18,6 +18,9 @@ type verdict struct {
 	bad                     error // why the data cannot be read; wraps ErrUnreadable
 }
 
+// undecided reports whether the data has changed, and neither Check nor any other test has accepted or rejected it.
+func (v verdict) undecided() bool { return !v.same && !v.checked && v.bad == nil }
+
 // judge determines whether this version can read the closed data, using the application's hooks and the copy at the
 // given path, which may be "". An error means that the check itself failed, and implies nothing about the data.
 func (s *Set) judge(l layout, copy string) (verdict, error) {

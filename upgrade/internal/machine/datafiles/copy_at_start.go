@@ -19,6 +19,9 @@ type Start struct {
 	Baked            bool   // PutBackFrom failed in its bake time, so the copy must not be restored
 	Beside           bool   // another process is using the data
 
+	Vouched bool // a hook of the last binary has confirmed that this version can read the data
+	Strict  bool // the data is a database, which this version must not open if it has changed and nobody vouches
+
 	Progress func() // called while a copy makes progress
 }
 
@@ -30,8 +33,7 @@ var ErrNoCopy = errors.New("the data could not be copied")
 // if that is the cause.
 func (s *Set) Prepare(start Start) error {
 	onTrial := start.UpgradedFrom != ""
-	s.trial.Store(onTrial)
-	s.rebuilt.Store(start.UpgradedFrom == s.Version) // the previous binary is another build of this version
+	s.NoteTrial(start.UpgradedFrom)
 	locationRecorded := s.loadLocation(start.Program)
 	if start.Beside { // another process is using the data
 		return nil
@@ -45,7 +47,7 @@ func (s *Set) Prepare(start Start) error {
 	}
 
 	if !locationRecorded && s.hasCopiesToLocate(l, onTrial) {
-		if err := l.location.write(); err != nil {
+		if err := s.announceLocation(l.location); err != nil {
 			s.Logger.Warn("cannot record the data location, so put-back cannot restore the data", "error", err)
 		}
 	}
@@ -62,9 +64,13 @@ func (s *Set) Prepare(start Start) error {
 		return s.prepareTrial(l, state, start)
 	}
 
-	// PutBackFrom names the version from which this machine has just rolled back, if any.
-	afterTrial := start.PutBackFrom != ""
-	return s.reclaim(l, state, start.PutBackFrom, afterTrial)
+	return s.reclaim(l, state, start)
+}
+
+// NoteTrial records that this binary is on trial after the version upgradedFrom, unless that is "".
+func (s *Set) NoteTrial(upgradedFrom string) {
+	s.trial.Store(upgradedFrom != "")
+	s.rebuilt.Store(upgradedFrom == s.Version) // the previous binary is another build of this version
 }
 
 // hasCopiesToLocate reports whether there are copies that put-back must be able to find, or a trial is about to make

@@ -32,7 +32,7 @@ func TestCopiesAreKeptWithTheirBinaries(t *testing.T) {
 		d := s.upgrade(s.start("1", Start{}), "2", "two")
 		d.Confirmed()
 		s.upgrade(d, "3", "three")
-		d = s.start("2", Start{PutBackFrom: "3"})
+		d = s.start("2", Start{PutBackFrom: "3", Baked: true})
 		s.wantKept("three; saved.2: two; copy.1: one")
 		d = s.upgrade(d, "4", "four")
 		s.wantKept("four; saved.2: two; copy.1: one; copy.2: three")

@@ -226,7 +226,7 @@ func (s *Set) Forget() error {
 		err = errors.Join(err, remove(k.path))
 	}
 
-	if l.binary != "" {
+	if l.binary != "" && !s.detected {
 		err = errors.Join(err, remove(l.file()))
 	}
 	if err == nil && l.home != l.path {

@@ -28,6 +28,11 @@ type Config struct {
 type Set struct {
 	Config
 
+	// Late names the setting that the application has made too late, if this Set only stands for that mistake.
+	Late string
+
+	detected bool // the data is a database that the library has found, and that no setting names
+
 	mu    sync.Mutex
 	where location
 	seen  map[string]measure // cached sizes of copies by path, since walking a directory is slow
@@ -47,6 +52,15 @@ type Set struct {
 
 // Vouches reports whether a rollback would detect data that the previous binary cannot use.
 func (s *Set) Vouches() bool { return s.Check != nil || s.OwnHook.Load() || s.compared.Load() }
+
+// Compared reports whether the last call of Readable has compared the formats of the data and its copy.
+func (s *Set) Compared() bool { return s.compared.Load() }
+
+// CanCheck reports whether a hook of the Set can tell if a version can read the data.
+func (s *Set) CanCheck() bool { return s.Check != nil || s.ComparesFormats() }
+
+// ComparesFormats reports whether the format of the data is compared with that of its copy before a rollback.
+func (s *Set) ComparesFormats() bool { return s.Format != nil && !s.NoCopy }
 
 // New returns the Set for c, resolving relative paths against dir. It does not access the disk.
 func New(c Config, dir string) *Set {

@@ -11,6 +11,13 @@
 //
 // In this package, a legacy binary is one built with an older library version, which lacks [Mark].
 //
+// # Detected databases
+//
+// A [Finder] finds the SQLite and bbolt files that the server writes to, by their headers. It reads through the
+// application's own descriptors, because closing another one would drop SQLite's locks. Each file for which no hook
+// vouches gets a Set of its own ([Detected]), which the journal lists, and which is prepared on the first line of main.
+// A [Group] holds all Sets of a server.
+//
 // # Making the copy
 //
 //   - File names are the only index. While a version runs, no undated copy for it exists. A copy that a trial finds
@@ -32,8 +39,9 @@
 //     takes only renames, so it fits into the time allowed for the restart. If the outgoing binary starts again
 //     instead, or is reinstalled, it undoes the restore. In a hand-over the data is closed too late, so the target
 //     restores it at startup.
-//   - A copy is restored automatically only after a trial, when it is minutes old. put-back of an accepted binary first
-//     gives the copy a dated name, which also hides it from legacy binaries.
+//   - A copy is restored automatically only after a trial, when it is minutes old, and only if the data has changed and
+//     no hook vouches for it. put-back of an accepted binary first gives the copy a dated name, which also hides it
+//     from legacy binaries.
 //   - No run restarts a binary into itself, so restoring only the data is left to put-back.
 //   - If the data is replicated (cluster.Member.Replicated), the operator cannot restore it. After a trial, a member's
 //     local data is still restored, unless one of its files is named like a raft store (raft..., snapshots, or a

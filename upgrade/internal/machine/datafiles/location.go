@@ -96,7 +96,7 @@ func (s *Set) loadLocation(binaryPath string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.where.binary = binaryPath
-	if binaryPath == "" {
+	if binaryPath == "" || s.detected {
 		return false
 	}
 	stored, err := readLocation(binaryPath)
@@ -108,6 +108,14 @@ func (s *Set) loadLocation(binaryPath string) bool {
 	return true
 }
 
+// announceLocation stores the location w, unless the data is a detected database, which the journal lists instead.
+func (s *Set) announceLocation(w location) error {
+	if s.detected {
+		return nil
+	}
+	return w.write()
+}
+
 // Announce stores the data's location next to the binary, before the binary is replaced, so that the next start and the
 // put-back command can find it. replicated is true if the server's cluster replicates its data.
 func (s *Set) Announce(replicated bool) error {
@@ -115,5 +123,5 @@ func (s *Set) Announce(replicated bool) error {
 	s.where.Replicated = replicated
 	s.where.inherited = nil
 	s.mu.Unlock()
-	return s.location().write()
+	return s.announceLocation(s.location())
 }

@@ -63,7 +63,7 @@ func TestResultNamesTheLinkThatWasNotRestored(t *testing.T) {
 		{true, "good", "bad", tracking.DataUnchecked, "restore a backup"},
 		{true, "bad", "good, more", tracking.DataReplaced, "restored from the copy"},
 		{false, "good", "bad", tracking.DataUnchecked, "not checked"},
-		{false, "bad", "bad", tracking.DataUnchecked, "the copy from"},
+		{false, "bad", "bad", tracking.DataReplaced, "the copy from"},
 	} {
 		s, outside := linkedSite(t)
 		if !c.check {

@@ -78,12 +78,6 @@ func (s *Started) checkDigests(ctx context.Context, running, previous archive.Di
 	return nil
 }
 
-// BackFromBake reports whether this binary was restored because its successor failed in the bake time.
-func (s *Started) BackFromBake() bool {
-	bake := s.Journal.Now().Bake
-	return bake.Failed != "" && !bake.Over && bake.Version == s.PutBackFrom
-}
-
 // UndoBakeFailure reinstalls and starts the binary that failed its bake time, because the running, restored binary
 // cannot read the data. Clients have been writing that data for a long time, so only an operator may replace it with a
 // copy. UndoBakeFailure returns only on failure.

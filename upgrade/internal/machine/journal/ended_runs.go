@@ -25,5 +25,6 @@ func (j *Journal) EndCommit() {
 	if j.Commit != "" {
 		j.NoteEnded(j.Commit)
 		j.Commit = ""
+		j.CommitPending = false // the hook must not change the data while a previous binary is kept
 	}
 }

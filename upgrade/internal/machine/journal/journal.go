@@ -90,6 +90,11 @@ type Journal struct {
 	// that its upgrade replaced, even if the new binary does not list it.
 	Companions []string `json:"companions,omitempty"`
 
+	Databases Databases `json:"databases,omitzero"`
+
+	// VouchedFor is the version that can read the data, as a hook of the latest binary has last confirmed.
+	VouchedFor string `json:"vouched_for,omitempty"`
+
 	Bake Bake `json:"bake,omitzero"` // bake time of the most recently accepted binary
 
 	Analysis Analysis `json:"analysis,omitzero"` // canary analysis of the last upgrade
@@ -110,6 +115,8 @@ type Journal struct {
 
 	// Commit names the last commit that was carried out here. The next turn moves it to Ended.
 	Commit string `json:"commit,omitempty"`
+	// CommitPending is set until the Committed hook has succeeded for Commit.
+	CommitPending bool `json:"commit_pending,omitempty"`
 
 	Failed []FailedBinary `json:"failed,omitempty"` // binaries that were rolled back here, oldest first
 
@@ -206,27 +213,30 @@ func (j *Journal) Accept() {
 // the rollback target, earlier failures and the limits on downgrades.
 func (j Journal) Closed() Journal {
 	closed := Journal{
-		Kept:        j.Target(),
-		Tell:        j.Tell,
-		Companions:  j.Companions,
-		Bake:        j.Bake,
-		Analysis:    j.Analysis,
-		Rollback:    j.Rollback,
-		Observers:   j.Observers,
-		Unlisted:    j.Unlisted,
-		Mixed:       j.Mixed,
-		ExactReplay: j.ExactReplay,
-		OldLeader:   j.OldLeader,
-		Fleet:       j.Fleet,
-		Commit:      j.Commit,
-		Failed:      j.Failed,
-		Setback:     j.Setback,
-		Cuts:        j.Cuts,
-		Signers:     j.Signers,
-		Ended:       j.Ended,
-		Floor:       j.Floor,
-		Signed:      j.Signed,
-		Broken:      j.Broken,
+		Kept:          j.Target(),
+		Tell:          j.Tell,
+		Companions:    j.Companions,
+		Databases:     j.Databases,
+		VouchedFor:    j.VouchedFor,
+		Bake:          j.Bake,
+		Analysis:      j.Analysis,
+		Rollback:      j.Rollback,
+		Observers:     j.Observers,
+		Unlisted:      j.Unlisted,
+		Mixed:         j.Mixed,
+		ExactReplay:   j.ExactReplay,
+		OldLeader:     j.OldLeader,
+		Fleet:         j.Fleet,
+		Commit:        j.Commit,
+		CommitPending: j.CommitPending,
+		Failed:        j.Failed,
+		Setback:       j.Setback,
+		Cuts:          j.Cuts,
+		Signers:       j.Signers,
+		Ended:         j.Ended,
+		Floor:         j.Floor,
+		Signed:        j.Signed,
+		Broken:        j.Broken,
 	}
 
 	if guard := cmp.Or(j.Guard, j.LastGuard); guard != nil {

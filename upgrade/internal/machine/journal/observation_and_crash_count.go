@@ -207,6 +207,11 @@ func (b *Bake) Fail(why string) {
 	b.Failed = why
 }
 
+// HasRemoved reports whether the machine has rolled back from version because that failed in its observation.
+func (b Bake) HasRemoved(version string) bool {
+	return b.Failed != "" && !b.Over && b.Version == version
+}
+
 // OfServer reports whether the bake time is in progress and args match the server's command line. Other starts of the
 // binary are subcommands, whose exits are not crashes.
 func (b Bake) OfServer(args []string) bool {

@@ -9,8 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// keepsPrivileges warns if the new binary would start without privileges that this process has dropped. It runs only
-// if the server has no Startable hook.
+// keepsPrivileges fails if the new binary would start without privileges that this process has dropped. That is only a
+// warning if a failed start would not leave the server down, and in a rollback. It runs only if the server has no
+// Startable hook.
 func (p Machine) keepsPrivileges() finding {
 	dropped := ""
 	inheritsPrivileges := p.Method.InPlace || p.Method.Overlaps // otherwise the supervisor restarts the server
@@ -23,17 +24,19 @@ func (p Machine) keepsPrivileges() finding {
 	}
 
 	afterFailedStart := "The supervisor then has to start the server again, with the privileges of its first start."
+	staysDown := false
 	switch {
 	case p.Method.Overlaps: // this process still runs while the new one starts
 		afterFailedStart = "This process then keeps serving."
 	case p.Method.Alone != nil && p.Method.Alone(): // the server has no supervisor
 		afterFailedStart = "Nothing would restart the server then: you would have to start it manually."
+		staysDown = true
 	}
 
 	f := fails("The server has dropped privileges since its start, and the new binary starts without them.", dropped,
 		"If a start needs those privileges, to read a key for example, the new binary fails, "+
 			"and so would the old one. "+afterFailedStart+" Continue only if a start works without them.", "")
-	f.Warns = true
+	f.Warns = !staysDown || p.rollsBack()
 	return f
 }
 

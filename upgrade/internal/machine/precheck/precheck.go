@@ -73,6 +73,8 @@ type Machine struct {
 	Grant          Grant                       // the capabilities that the binary granted at startup
 
 	Data         func() datafiles.Needs // inspects the application's data; nil if the library does not copy it
+	Unvouched    []string               // the application's databases, if no hook can vouch for them after a rollback
+	LateData     string                 // the setting about the data that was made too late, or ""
 	NextIsLegacy func() bool            // reports whether the next binary has an older library version; may be nil
 
 	Withdrawn func(version string) string // returns why the feed withdrew a release, or ""; nil without a feed
@@ -180,6 +182,8 @@ func (p Machine) applies(id string) bool {
 	switch id {
 	case DataCopy:
 		return p.Data != nil
+	case DataHook:
+		return !p.rollsBack()
 	case Withdrawn:
 		return p.Withdrawn != nil
 	case Enabled:

@@ -155,6 +155,11 @@ func failingPrereqs() map[string]failing {
 			p.Data = datafiles.New(datafiles.Config{Path: "db"}, disk).Needs
 			return p
 		}},
+		"data-hook": {seen: "/srv/app.db", make: func(t *testing.T) Machine {
+			p := healthyMachine(t)
+			p.Unvouched = []string{"/srv/app.db"}
+			return p
+		}},
 		"archive-platform": {seen: "no provd for plan9/arm", make: func(t *testing.T) Machine {
 			p := healthyMachine(t)
 			p.Platform = archive.Platform{OS: "plan9", Arch: "arm"}

@@ -76,7 +76,7 @@ func (p Machine) withoutSupervisor() string {
 	case p.Method.Overlaps:
 		return "No supervisor was detected; the old process keeps running until the hand-over is complete."
 	case p.Watched != nil && p.Watched():
-		return "No supervisor was detected; a watchdog runs until the new binary is accepted."
+		return "No supervisor was detected; a watchdog runs while the new binary is on trial or observed."
 	}
 	return "No supervisor was detected, and no watchdog will restart the server if the new binary crashes."
 }

@@ -25,7 +25,7 @@ var otherChecks = []knownCheck{
 	{api.CheckServing, true}, {api.CheckCanary, true}, {api.CheckGate, true}, {api.CheckSkipped, false},
 	{api.CheckDistinct, true}, {api.CheckBusy, true}, {api.CheckAlarm, true},
 	{api.CheckLeaderTrial, true}, {api.CheckSnapshotTrial, true}, {api.CheckResponseContent, true},
-	{api.CheckRestartAllowed, false}, {api.CheckInstalledFile, false},
+	{api.CheckDataReadable, true}, {api.CheckRestartAllowed, false}, {api.CheckInstalledFile, false},
 }
 
 // allChecks lists every pre-upgrade check, including those of other packages, for validating the IDs that an operator

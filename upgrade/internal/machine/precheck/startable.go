@@ -26,7 +26,7 @@ func (p Machine) Restartable(ctx context.Context) error {
 }
 
 // nextStart checks, through the binary's capabilities and the Startable hook, that the server could start again. Without
-// that hook, it warns if the process has dropped privileges, which a start might need.
+// that hook, it checks whether the process has dropped privileges, which a start might need.
 func (p Machine) nextStart(ctx context.Context) finding {
 	// Lost capabilities do not block a rollback: it starts the previous binary, which has capabilities of its own.
 	if f := p.keepsCapabilities(ctx); f.Result == api.Fail && !p.rollsBack() {

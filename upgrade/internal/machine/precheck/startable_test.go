@@ -17,8 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// Dropped privileges cause a warning that explains how the server would be restarted. With a Startable hook, the check
-// passes or fails instead.
+// Dropped privileges block an upgrade if nothing would restart the server, and otherwise cause a warning. With a
+// Startable hook, its answer decides instead.
 func TestDroppedPrivileges(t *testing.T) {
 	exec := func(unsupervised bool) restart.Method {
 		return restart.Method{InPlace: true, Alone: func() bool { return unsupervised }}
@@ -34,7 +34,7 @@ func TestDroppedPrivileges(t *testing.T) {
 		want     string
 	}{
 		"nothing dropped": {func(*startup.Privileges) {}, exec(true), nil, api.NotRun, api.Blocker, "no Startable hook"},
-		"alone":           {user, exec(true), nil, api.Fail, api.Warning, "Nothing would restart the server"},
+		"alone":           {user, exec(true), nil, api.Fail, api.Blocker, "Nothing would restart the server"},
 		"supervised":      {user, exec(false), nil, api.Fail, api.Warning, "The supervisor"},
 		"hand-over":       {user, restart.Method{Overlaps: true}, nil, api.Fail, api.Warning, "keeps serving"},
 		"exit":            {user, restart.Method{}, nil, api.NotRun, api.Blocker, ""},
@@ -44,8 +44,8 @@ func TestDroppedPrivileges(t *testing.T) {
 		"a hang": {user, exec(true), func(context.Context) error { time.Sleep(time.Minute); return nil },
 			api.Fail, api.Blocker, "what its Startable hook waits for"},
 		"a group": {func(r *startup.Privileges) { r.Groups = append(r.Groups, 54321) }, exec(true), nil,
-			api.Fail, api.Warning, "groups [54321]"},
-		"capabilities": {func(r *startup.Privileges) { r.Ambient = "400" }, exec(true), nil, api.Fail, api.Warning, "capabilities"},
+			api.Fail, api.Blocker, "groups [54321]"},
+		"capabilities": {func(r *startup.Privileges) { r.Ambient = "400" }, exec(true), nil, api.Fail, api.Blocker, "capabilities"},
 	} {
 		p := Machine{Program: binfile.Program{Path: "/app"}, Method: c.method, Startable: c.hook, Privileges: startup.CurrentPrivileges()}
 		c.was(p.Privileges)

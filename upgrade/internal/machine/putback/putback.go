@@ -47,8 +47,8 @@ type Plan struct {
 	Copy     *api.DataFile // the copy that replaces the data; nil if there is none
 	DataOnly bool          // only the data is restored; From equals To
 
-	data           *datafiles.Set // nil if the library keeps no copies of the data
-	restore, moved bool           // whether a data restore is planned, and whether it has begun
+	data           datafiles.Group // empty if the library keeps no copies of the data
+	restore, moved bool            // whether a data restore is planned, and whether it has begun
 
 	file   binfile.Stamp // the binary of From
 	server *process      // nil if none runs
@@ -96,9 +96,10 @@ const (
 	NoPrevious = reasons.NoPrevious // the requested binary is missing or was changed
 	NotChosen  = reasons.NotChosen  // the operator must choose one of the kept binaries
 
-	NoCopy         = reasons.NoCopy         // there is no copy of the data to restore
-	Restored       = reasons.Restored       // the copy has replaced the data already
-	DataReplicated = reasons.DataReplicated // the data of a raft member is never restored
+	NoCopy         = reasons.NoCopy          // there is no copy of the data to restore
+	Restored       = reasons.Restored        // the copy has replaced the data already
+	Unvouched      = reasons.DataNotReadable // nobody vouches for a database
+	DataReplicated = reasons.DataReplicated  // the data of a raft member is never restored
 )
 
 // An Obstacle is an error that explains why put-back refuses to act.
@@ -139,7 +140,7 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 		guard:   cmp.Or(state.Guard, state.LastGuard),
 		file:    binfile.StampOf(binfile.Info(started.Program)),
 	}
-	if err := plan.openData(restore); err != nil {
+	if err := plan.openData(state.Databases, restore); err != nil {
 		return nil, err
 	}
 
@@ -149,6 +150,10 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 		err = plan.planBinary(ctx, started, found, to)
 	}
 	if err != nil {
+		return nil, err
+	}
+
+	if err := plan.requireVouching(&state); err != nil {
 		return nil, err
 	}
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
@@ -15,18 +16,45 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
 // openData locates the server's data, if the library keeps copies of it. A failure is an error only if restore is set.
-func (p *Plan) openData(restore bool) (err error) {
-	p.data, err = datafiles.Of(p.Program)
+func (p *Plan) openData(listed journal.Databases, restore bool) error {
+	named, err := datafiles.Of(p.Program)
+	var detected []*datafiles.Set
+	for _, path := range listed.Files() {
+		detected = append(detected, datafiles.Detected(datafiles.Config{Path: path}, p.Program, listed.Replicated))
+	}
+	p.data = datafiles.NewGroup(named, detected)
+
 	switch {
 	case !restore: // the binary can be rolled back regardless
 		return nil
-	case errors.Is(err, fs.ErrNotExist):
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	case len(p.data) == 0:
 		return &Obstacle{Reason: NoCopy, Why: "no copies of its data are kept"}
 	}
-	return err
+	return nil
+}
+
+// requireVouching returns an *Obstacle if p would leave a database to a version that refuses to start on it, because
+// an accepted binary has used it and no hook vouches for it.
+func (p *Plan) requireVouching(state *journal.Journal) error {
+	var copies []string
+	for _, set := range p.data.With(p.To) {
+		copies = append(copies, set.Source(p.To).Path)
+	}
+
+	lacksHook := state.Databases.Concerns(p.To) && state.VouchedFor != p.To
+	unvouched := p.Accepted && !p.restore && lacksHook && len(copies) > 0
+	if reversal.Decide(reversal.Facts{reversal.Unvouched: unvouched}, reversal.OnPutBack).Allows() {
+		return nil
+	}
+	why := fmt.Sprintf("no hook confirms that %s can read the database that %s has used; its copy is %s",
+		p.To, p.From, strings.Join(copies, " and "))
+	return &Obstacle{Reason: Unvouched, Why: why}
 }
 
 // planDataOnly decides whether to restore only the data and keep the installed binary, and if so sets p.DataOnly. to is
@@ -129,12 +157,13 @@ func (p *Plan) changeData() error {
 			}
 		}
 		p.moved = true
-		return p.data.Restore()
+		return p.data.Each((*datafiles.Set).Restore)
 	}
-	if p.data == nil || !p.Accepted {
+	if !p.Accepted {
 		return nil
 	}
-	if err := p.data.Withhold(p.From, p.To); err != nil && !durable.IsNoSpace(err) { // put-back must work on a full disk
+	err := p.data.Each(func(set *datafiles.Set) error { return set.Withhold(p.From, p.To) })
+	if err != nil && !durable.IsNoSpace(err) { // put-back must work on a full disk
 		return fmt.Errorf("keep the copy of the data for %s: %w", p.To, err)
 	}
 	return nil
@@ -162,7 +191,7 @@ const dataCheckTimeout = 15 * time.Second
 // the reason why the restored binary did not open the data. If a process of that binary was seen, dataAfter waits for
 // its decision. Otherwise it checks once, because a process that refuses the data can exit before it is seen.
 func (p *Plan) dataAfter(ctx context.Context, seen bool) (d *api.StatusData, refused string) {
-	if p.data == nil {
+	if len(p.data) == 0 {
 		return nil, ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, dataCheckTimeout)

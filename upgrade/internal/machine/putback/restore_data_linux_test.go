@@ -26,7 +26,7 @@ func TestRefusalOfAnUnseenStart(t *testing.T) {
 			t.Fatal("version 1 accepts the data")
 		}
 
-		p := &Plan{Program: path, To: "1", Starter: starter, data: data, server: &process{args: []string{path}}}
+		p := &Plan{Program: path, To: "1", Starter: starter, data: datafiles.Group{data}, server: &process{args: []string{path}}}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel() // ends the wait for a process
 		var out Outcome

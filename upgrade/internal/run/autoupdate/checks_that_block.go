@@ -12,6 +12,8 @@ import (
 // checkUnattended runs the pre-upgrade checks on all members, for an automatic update. It returns a refusal for failed
 // checks, and also for warnings that an operator would have to confirm.
 func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, skip []string) (api.CheckReport, error) {
+	// Nobody is there to add a hook, so the members copy their databases instead.
+	skip = decide.Union(skip, []string{precheck.DataHook})
 	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true, Rollout: waves, Skip: skip})
 	if err != nil {
 		return report, err

@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // The pause after a failure of the Committed hook doubles between these limits.
@@ -20,6 +21,9 @@ func (t *Turn) callCommitted(ctx context.Context, key string) {
 	defer t.Record.Wake()
 
 	err := t.commit.calls.Call(ctx, cutoff.Committed, t.c.Committed)
+	if err == nil {
+		t.noteInJournal(func(j *journal.Journal) { j.CommitPending = false })
+	}
 	failures := t.commit.end(err)
 	if err == nil {
 		t.commit.markApplied(key)

@@ -68,9 +68,6 @@ func (c *Checker) machine(skip []string) precheck.Machine {
 	m.Journal = saved.Broken
 	m.Failed = saved.Blamed()
 	m.Lock = c.Binaries.HeldLock()
-	if c.Data != nil {
-		m.Data = c.Data.files.Needs
-	}
 	return m
 }
 
@@ -78,6 +75,12 @@ func (c *Checker) machine(skip []string) precheck.Machine {
 // first waits for exclusive use of that path.
 func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check {
 	defer c.Binaries.Reserve()()
+
+	c.Data.scan()
+	m.Unvouched = c.Data.unchecked(ctx)
+	if data := c.Data.toCopy(m.Unvouched); len(data) > 0 {
+		m.Data = data.Needs
+	}
 
 	askLegacy := m.NextIsLegacy
 	if askLegacy == nil { // no check asks whether the next binary has an older library version
@@ -197,7 +200,7 @@ func usesBinarySpelling(declared, answered string) bool {
 // report, including any failure.
 func (c *Checker) checkUpgrade(ctx context.Context, v *decide.View) tracking.Checked {
 	rel := c.Release()
-	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, v.Run.Overrides)
+	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, WaiveIfAutomatic(v.Run.By, v.Run.Overrides))
 	c.keepProbeOutput(v.Run.ID, checks)
 
 	var no *api.Refusal

@@ -38,7 +38,7 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, 
 		return resultIfRefused, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, listed.Version))
 	}
 
-	refusal := c.checkData(ctx, v, journal.RollbackTarget{OldVersion: listed.Version}, run.Rules.RestoreData)
+	refusal := c.checkData(ctx, v, journal.RollbackTarget{OldVersion: listed.Version}, run.Rules.RestoreData, skip)
 	if refusal != nil {
 		return resultIfRefused, refusal
 	}

@@ -9,7 +9,7 @@ import (
 
 // Vouches reports whether a hook of the application would detect data that the previous binary cannot use.
 func (c *Checker) Vouches() bool {
-	if c.Data != nil && c.Data.files.Attached.Load() {
+	if c.Data.named() && c.Data.files.Attached.Load() {
 		return c.Data.files.Vouches()
 	}
 	return c.c.Readable != nil
@@ -33,6 +33,10 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	facts[reversal.Revoked] = len(revokedKeys) > 0
 	facts[reversal.CopyAtRisk] = c.Data.Copies() && c.Data.previousHasOlderLibrary()
 	facts[reversal.Withdrawn] = c.withdrawn(previous)
+
+	c.Data.refresh()
+	unvouched := c.Data.unvouched(ctx, previous)
+	facts[reversal.Unvouched] = unvouched != ""
 
 	// If a rollback has restored the running binary, another one would return to the newer binary, under other rules.
 	occasion := reversal.AfterAcceptance
@@ -66,6 +70,8 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 		why = previous + " was withdrawn"
 	case reversal.CopyAtRisk:
 		why = previous + " has an earlier version of the library, and might overwrite the data with the copy"
+	case reversal.Unvouched:
+		why = "no hook confirms that " + previous + " can read " + unvouched
 	default: // the hook's objection, or "" if there is none
 		why = unreadable
 	}

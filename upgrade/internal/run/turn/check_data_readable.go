@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -15,12 +16,17 @@ import (
 )
 
 // checkData returns a refusal unless the old version of target can read the current data. With restore, the Readable
-// hook is not asked, and the pre-upgrade copy must be restorable instead.
+// hook is not asked, and the pre-upgrade copy must be restorable instead. skip lists the checks to skip.
 func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.RollbackTarget,
-	restore bool) *api.Refusal {
+	restore bool, skip []string) *api.Refusal {
 	to := target.OldVersion
 	barrier := c.Started.Barrier().Check(to, "")
 	facts := reversal.Facts{reversal.Migrated: target.Shut, reversal.Barrier: barrier != nil}
+
+	c.Data.scan()
+	unvouched := c.Data.unvouched(ctx, to)
+	operatorVouches := slices.Contains(c.skipped(skip), api.CheckDataReadable)
+	facts[reversal.Unvouched] = unvouched != "" && !restore && !operatorVouches
 
 	// The hook may be slow, so it is asked only if nothing else forbids the rollback.
 	var hookErr error
@@ -38,12 +44,18 @@ func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.
 		return c.refuse(reasons.DataNotReadable, why, rollForward)
 	case reversal.Barrier:
 		return c.refuse(reasons.DataNotReadable, "has data that "+to+" cannot read: "+barrier.Error(), rollForward)
+	case reversal.Unvouched:
+		why := fmt.Sprintf("has no hook that confirms that %s can read %s (if you know that it can, add --skip-check %s)",
+			to, unvouched, api.CheckDataReadable)
+		return c.refuse(reasons.DataNotReadable, why, c.remedyForData(v, to))
 	case reversal.Unanswered:
 		why := fmt.Sprintf("cannot check whether %s can read the data: %v", to, hookErr)
 		return c.refuse(reasons.DataNotReadable, why,
 			"its Readable hook hangs: restart that server and repeat the rollback, or stop it and use put-back")
 	case reversal.Unreadable:
-		return c.refuseUnreadable(v, to, hookErr)
+		refusal := c.refuse(reasons.DataNotReadable, "has data that "+to+" cannot read", c.remedyForData(v, to))
+		refusal.Err = hookErr
+		return refusal
 	}
 	if !restore {
 		return nil
@@ -60,18 +72,13 @@ func (c *Checker) checkCopyRestorable(v *decide.View, to string) *api.Refusal {
 	return c.Data.mayRestore(v, to)
 }
 
-// refuseUnreadable returns the refusal for data that the version to cannot read, as the Readable hook has reported with
-// cause. The remedy offers to restore the copy of the data, if that is possible.
-func (c *Checker) refuseUnreadable(v *decide.View, to string, cause error) *api.Refusal {
-	remedy := rollForward
-	if c.Data.mayRestore(v, to) == nil {
-		remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " +
-			rollForward
+// remedyForData returns the remedy for data that the version to must not open. It offers to restore the copy of the
+// data, if that is possible.
+func (c *Checker) remedyForData(v *decide.View, to string) string {
+	if c.Data.mayRestore(v, to) != nil {
+		return rollForward
 	}
-
-	refusal := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), remedy)
-	refusal.Err = cause
-	return refusal
+	return "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " + rollForward
 }
 
 // Unreadable returns why the previous binary could not read the data if the binary on trial were rolled back, or "" if
@@ -82,6 +89,9 @@ func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 	if c.Data.Copies() {
 		members, err := c.Cluster.Members(ctx)
 		if !replicated(&decide.View{Self: c.Self, Members: members}) {
+			if c.Data.hasReadable() { // its answer decides whether the copy is restored
+				c.AskReadable(ctx, c.journal().OldVersion)
+			}
 			return "", err == nil
 		}
 	}
@@ -100,6 +110,9 @@ func (c *Checker) AskReadable(ctx context.Context, version string) (why string, 
 	}
 
 	err := c.readable(ctx, version)
+	if ctx.Err() == nil && !c.Started.OutOfDescriptors() {
+		c.noteVouched(version, err == nil)
+	}
 	if err == nil {
 		return "", ctx.Err() == nil // an answer is unreliable once ctx has ended
 	}

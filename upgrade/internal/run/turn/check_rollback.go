@@ -121,7 +121,7 @@ func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, r
 			"version", target.OldVersion, "key", keys, "by", run.By)
 	}
 
-	if refusal := c.checkTarget(ctx, v, *target, run.Rules.RestoreData); refusal != nil {
+	if refusal := c.checkTarget(ctx, v, *target, run.Rules.RestoreData, skip); refusal != nil {
 		return result, refusal
 	}
 	waves, refusal := c.checkMachine(ctx, *target, skip, run.Rules.RestoreData)
@@ -187,7 +187,7 @@ const rollForward = "build a newer release instead, and install that"
 // checkTarget verifies that the previous binary on disk is target.Old, the one that the rollback is to restore, and
 // that it can read the data. With restore, the copy of the data must be restorable instead of the data readable.
 func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journal.RollbackTarget,
-	restore bool) *api.Refusal {
+	restore bool, skip []string) *api.Refusal {
 	to := target.OldVersion
 	path := c.Started.Program.PreviousPath()
 
@@ -212,7 +212,7 @@ func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journa
 		return c.refuse(reasons.NoPrevious, "keeps "+to+", which has never been a member of the fleet", rollForward)
 	}
 
-	return c.checkData(ctx, v, target, restore)
+	return c.checkData(ctx, v, target, restore, skip)
 }
 
 // checkMachine runs the checks of package precheck for a rollback to target, and probes that binary. restore is whether
@@ -221,7 +221,7 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 	restore bool) (waves bool, refusal *api.Refusal) {
 	machine := c.machine(skip)
 	machine.RollbackDigest = target.Old
-	if c.Data != nil {
+	if c.Data.named() {
 		machine.NextIsLegacy = c.Data.previousHasOlderLibrary // the binary to start next is the previous one
 	}
 	if restore { // ignore earlier failures of the target, since the data may have caused them

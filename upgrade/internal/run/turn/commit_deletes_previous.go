@@ -50,17 +50,41 @@ func (t *Turn) Finalize(ctx context.Context, v *decide.View) error {
 	return nil
 }
 
+// ResumeCommit calls the Committed hook again if it has failed or was interrupted, and the next archive has since
+// replaced the commit in the record. Only the loop calls it.
+func (t *Turn) ResumeCommit(ctx context.Context, v *decide.View) {
+	saved := t.journal()
+	inRecord := decide.CommitKey(&v.Run) == saved.Commit // Finalize then calls the hook
+	if !saved.CommitPending || inRecord || t.c.Committed == nil {
+		return
+	}
+
+	// A restart would interrupt the hook again.
+	mayRestart := !saved.Idle() || v.Run.Turn(t.Self) != nil || v.Run.Restart.InProgress() ||
+		v.Local.Restart.DrainedFor != ""
+	if mayRestart || t.Started.Ending() || !t.commit.isDue(saved.Commit) {
+		return
+	}
+	t.commit.begin()
+	go t.callCommitted(ctx, saved.Commit)
+}
+
 // deletePrevious deletes the previous binaries, and saves key, which identifies the operator's commit, in the journal.
 func (t *Turn) deletePrevious(ctx context.Context, key string) error {
 	// The files go first, because the journal must list every file that may still be on disk.
 	if err := t.Binaries.DeleteAll(ctx); err != nil {
 		return fmt.Errorf("upgrade: remove the rollback target: %w", err)
 	}
+	if err := t.Data.forgetDatabases(); err != nil {
+		return fmt.Errorf("upgrade: remove the copies of the databases: %w", err)
+	}
 
 	return t.editJournal(func(j *journal.Journal) {
 		*j = j.WithoutTarget()
 		j.Commit = key
+		j.CommitPending = t.c.Committed != nil
 		j.Bake = journal.Bake{}
+		j.Databases = journal.Databases{}
 	})
 }
 
@@ -70,6 +94,13 @@ func (s *commitState) observe(l *decide.Local, key string) {
 	defer s.mu.Unlock()
 	l.CommitApplied = s.applied == key || s.pending
 	l.Committing = !s.since.IsZero()
+}
+
+// isDue reports whether the hook has yet to succeed for the commit key, and may be called now.
+func (s *commitState) isDue(key string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.applied != key && !s.pending
 }
 
 // begin notes that the hook is being called.

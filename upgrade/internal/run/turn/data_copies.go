@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -19,19 +20,55 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Data manages the pre-upgrade copies of the application's data during turns. A nil *Data means that the library keeps
-// no copies, and its methods then do nothing.
-type Data struct {
-	files   *datafiles.Set
-	started *guard.Started
+// A DataConfig describes the application's data and hooks.
+type DataConfig struct {
+	Files       *datafiles.Set // what the application has named in package datacopy; may be nil
+	HasReadable bool           // the application has a Readable hook of its own
+	Replicated  func(context.Context) bool
+	Log         Logger
 }
 
-// NewData returns the Data of files; nil if that is nil.
-func NewData(files *datafiles.Set, started *guard.Started) *Data {
-	if files == nil {
+// Data manages the pre-upgrade copies of the application's data during turns: of the files that the application has
+// named, and of the databases that the library detects. The methods of a nil *Data do nothing.
+type Data struct {
+	c       DataConfig
+	files   *datafiles.Set // c.Files
+	started *guard.Started
+	finder  datafiles.Finder
+
+	mu   sync.Mutex
+	sets []*datafiles.Set // of detected databases
+}
+
+// NewData returns the Data of the process started.
+func NewData(started *guard.Started, c DataConfig) *Data {
+	d := &Data{c: c, files: c.Files, started: started}
+	for _, set := range d.detected() {
+		set.NoteTrial(started.UpgradedFrom)
+	}
+
+	// The application has just opened its database, and may close the connection once it is idle.
+	d.scan()
+	return d
+}
+
+// group returns all data of which the library keeps copies.
+func (d *Data) group() datafiles.Group {
+	if d == nil {
 		return nil
 	}
-	return &Data{files: files, started: started}
+	return datafiles.NewGroup(d.files, d.detected())
+}
+
+// named reports whether the application has named its data in package datacopy.
+func (d *Data) named() bool { return d != nil && d.files != nil }
+
+// ReplicatedIn returns a function that reports whether c replicates this member's data. In doubt, it does.
+func ReplicatedIn(c cluster.Membership) func(context.Context) bool {
+	return func(ctx context.Context) bool {
+		members, err := c.Members(ctx)
+		return err != nil || replicated(&decide.View{Self: string(c.Self()), Members: members})
+	}
 }
 
 // replicated reports whether the cluster replicates this member's application data. A rollback never restores a local
@@ -42,19 +79,20 @@ func replicated(v *decide.View) bool {
 	})
 }
 
-// Status returns the state of the application's data and its copies, or nil if d is nil.
+// Status returns the state of the application's data and its copies, or nil if the library keeps no copies.
 func (d *Data) Status() *api.StatusData {
-	if d == nil {
+	group := d.group()
+	if len(group) == 0 {
 		return nil
 	}
-	status := d.files.Status(d.started.Identity.Version)
+	status := group.Status(d.started.Identity.Version)
 	status.PreviousUnchecked = d.previousHasOlderLibrary()
 	return &status
 }
 
 // Copies reports whether the application's data are backed up before a new binary opens them, so that a rollback can
 // restore them.
-func (d *Data) Copies() bool { return d != nil && !d.files.NoCopy }
+func (d *Data) Copies() bool { return d.named() && !d.files.NoCopy }
 
 // previousHasOlderLibrary reports whether there is a previous binary whose library version is too old to check or
 // restore the data at startup.
@@ -73,15 +111,17 @@ func (d *Data) previousHasOlderLibrary() bool {
 // binary that is about to be installed. For a rollback, it returns notes for the run's event log on what will happen to
 // the data.
 func (d *Data) prepareCopies(v *decide.View, next features.Binary) (notes []string, err error) {
-	if d == nil {
+	group := d.group()
+	if len(group) == 0 {
 		return nil, nil
 	}
 
 	managesCopies, _ := next.Supports(features.DataCopies)
 	olderLibrary := !managesCopies
-	announceErr := d.files.Announce(replicated(v))
-	beginErr := d.files.BeginTurn(olderLibrary)
-	if err := errors.Join(announceErr, beginErr); err != nil {
+	err = group.Each(func(set *datafiles.Set) error {
+		return errors.Join(set.Announce(replicated(v)), set.BeginTurn(olderLibrary))
+	})
+	if err != nil {
 		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
 	}
 	if v.Run.Kind != tracking.KindRollback {
@@ -90,8 +130,11 @@ func (d *Data) prepareCopies(v *decide.View, next features.Binary) (notes []stri
 
 	to := v.TargetVersion(v.Self)
 	if v.Run.Rules.RestoreData {
-		path, _ := d.files.CopyFor(to)
-		return []string{"the data will be moved aside, and restored from the copy " + path}, nil
+		for _, set := range group.With(to) {
+			path, _ := set.CopyFor(to)
+			notes = append(notes, "the data will be moved aside, and restored from the copy "+path)
+		}
+		return notes, nil
 	}
 	if olderLibrary {
 		return []string{to + " has an earlier version of the library, and does not check the data at its start"}, nil
@@ -104,13 +147,13 @@ func (d *Data) prepareCopies(v *decide.View, next features.Binary) (notes []stri
 // open, so that process completes the work.
 func (d *Data) beforeInstall(ctx context.Context, v *decide.View, overlaps bool, stopErr error,
 	limit time.Duration) error {
-	if d == nil || v.Run.Kind != tracking.KindRollback {
+	if len(d.group()) == 0 || v.Run.Kind != tracking.KindRollback {
 		return nil
 	}
 	if v.Run.Rules.RestoreData {
 		return d.restoreCopy(v, overlaps, stopErr)
 	}
-	if overlaps { // the next process checks the data
+	if overlaps || !d.named() { // the next process checks the data
 		return nil
 	}
 
@@ -132,10 +175,17 @@ func (d *Data) restoreCopy(v *decide.View, overlaps bool, stopErr error) error {
 		return fmt.Errorf("the data were not restored, since they may still be open: %w", stopErr)
 	}
 
-	if err := d.files.PlanRestore(v.Local.Version, v.TargetVersion(v.Self)); err != nil {
+	group := d.group()
+	if overlaps {
+		group = append(group, d.knownOnlyByPath()...)
+	}
+	if err := group.PlanRestore(v.Local.Version, v.TargetVersion(v.Self)); err != nil {
 		return fmt.Errorf("restore the data: %w", err)
 	}
-	if overlaps { // this process has the data open, so the next one carries out the plan
+
+	// The next process carries out the plan for data that this one has open: in a hand-over, and for a detected
+	// database, which the application may never close.
+	if overlaps || !d.named() {
 		return nil
 	}
 
@@ -148,11 +198,15 @@ func (d *Data) restoreCopy(v *decide.View, overlaps bool, stopErr error) error {
 // addOutcome adds to next, the next state of v.Run, what a rollback did with this member's data. It acts only in the
 // step in which the member reports that it has rolled back.
 func (d *Data) addOutcome(v *decide.View, next *tracking.Run) {
-	if d == nil || !stepReportsRollback(v, next) {
+	if !stepReportsRollback(v, next) {
+		return
+	}
+	group := d.group()
+	if len(group) == 0 {
 		return
 	}
 
-	status := d.files.Status(v.Local.Version)
+	status := group.Status(v.Local.Version)
 	stateBefore := v.Run.Turn(v.Self).State
 	neverPrepared := stateBefore == tracking.Granted || stateBefore == tracking.Claimed
 	if status.Outcome == "" || neverPrepared {
@@ -181,7 +235,8 @@ func stepReportsRollback(v *decide.View, next *tracking.Run) bool {
 // prune deletes the backups of the application's data whose binaries are no longer kept for a rollback, once run has
 // finished.
 func (d *Data) prune(run *tracking.Run) error {
-	if d == nil || run.Status != tracking.Finished {
+	group := d.group()
+	if len(group) == 0 || run.Status != tracking.Finished {
 		return nil
 	}
 
@@ -200,22 +255,24 @@ func (d *Data) prune(run *tracking.Run) error {
 	for _, version := range olderVersions {
 		keptVersions = append(keptVersions, version.Name)
 	}
-	return d.files.Prune(keptVersions)
+	return group.Each(func(set *datafiles.Set) error { return set.Prune(keptVersions) })
 }
 
 // Describe returns the lines of the plan p that explain what the run would do with the data. answers are the reports of
 // the other members.
-func (d *Data) Describe(p *api.PlanReport, answers map[string]api.PeerReport) []string {
-	if d == nil {
-		return []string{}
+func (d *Data) Describe(ctx context.Context, p *api.PlanReport, answers map[string]api.PeerReport) []string {
+	lines := []string{}
+	for _, set := range d.toCopy(d.unchecked(ctx)) {
+		if set.NoCopy {
+			lines = append(lines, set.Path+" is not copied")
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("%s is copied before %s opens it; the copy stays as long as %s is kept",
+			set.Path, p.To, p.From))
 	}
 
-	var lines []string
-	if d.files.NoCopy {
-		lines = append(lines, d.files.Path+" is not copied")
-	} else {
-		lines = append(lines, fmt.Sprintf("%s is copied before %s opens it; the copy stays as long as %s is kept",
-			d.files.Path, p.To, p.From))
+	if !d.named() {
+		return lines
 	}
 	return append(lines, d.describeUncheckedBinaries(p, answers)...)
 }

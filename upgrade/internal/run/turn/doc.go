@@ -26,7 +26,7 @@
 // member that catches up. fetch_and_check.go has the steps before the turn, and manual_install.go detects a binary that
 // was installed manually during it. begin_observation.go starts the observation, and check_auto_rollback.go decides
 // whether an automatic rollback is allowed. data_copies.go, save_baseline_extend_trial.go and next_upgrade.go connect a
-// turn to packages datafiles, canary and nextupgrade.
+// turn to packages datafiles, canary and nextupgrade. databases.go handles the databases that have no hook.
 //
 // The Checker stores one result, for one run. The request that starts the run sets it on the receiving member, and
 // [Turn.Check] or [Turn.Hold] on the others. Parts.Started is set by Boot, and its journal and trial have their own

@@ -39,7 +39,7 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 
 	// If the hand-over was itself a rollback, its target may still work when an exec starts it.
 	if errors.Is(cause, cutoff.ErrNeedsExec) || t.shouldRetryByExec() {
-		return t.rollBackByExec(ctx, cause)
+		return t.retryByExec(ctx, fmt.Errorf("the hand-over failed: %w", cause))
 	}
 
 	t.trace().End()
@@ -149,9 +149,9 @@ func (t *Turn) shouldRetryByExec() bool {
 	return !saved.Excused && !saved.EndedByOperator()
 }
 
-// rollBackByExec retries a rollback after a failed hand-over. It resets the trial of the target, which is still
-// installed, and replaces this process with it.
-func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
+// retryByExec takes the place of a hand-over that has failed or is impossible. It resets the trial of the installed
+// binary, and replaces this process with it.
+func (t *Turn) retryByExec(ctx context.Context, cause error) error {
 	t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
 
 	t.noteInJournal(func(j *journal.Journal) {
@@ -160,11 +160,11 @@ func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
 		j.Starts = 0
 		j.Unhealthy = 0
 	})
-	warning := fmt.Sprintf("restarts by exec, because the hand-over failed: %.300s", cause.Error())
+	warning := fmt.Sprintf("restarts by exec, because %.320s", cause.Error())
 	t.addLine(ctx, decide.View{Run: tracking.Run{ID: t.journal().Run}}, decide.LineWarning, warning)
 
 	if _, err := t.startWatchdog(ctx); err != nil {
-		t.Log.Warn("nothing restarts this server if the rollback target crashes", "error", err)
+		t.Log.Warn("nothing restarts this server if the next binary crashes", "error", err)
 	}
 	return t.restartByExec(ctx, cause)
 }

@@ -94,8 +94,12 @@ func (t *Turn) newSoloTurn(s Solo) *Turn {
 	parts.Record = t.Record.Private()
 	parts.Release = func() archive.Verified { return s.Release }
 
+	// No operator is present, as in an automatic update.
+	checks := t.c.Checker.c
+	checks.Machine.Skip = WaiveIfAutomatic(decide.ByPolicy, checks.Machine.Skip)
+
 	config := t.c
-	config.Checker = NewChecker(parts, t.c.Checker.c)
+	config.Checker = NewChecker(parts, checks)
 	config.permitted = s.Permitted
 	return New(parts, config)
 }

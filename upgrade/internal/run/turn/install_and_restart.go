@@ -220,6 +220,11 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 	splitInstall *swap.HalfCommit) error {
 	handOver := t.c.App.Restart.Overlaps
 
+	if saved := t.journal(); handOver && needsExclusiveDatabases(&saved) {
+		t.trace().Leave()
+		return t.retryByExec(ctx, errSharedDatabase)
+	}
+
 	// The deferred calls may exit the process. They follow the installation, so that the new binary starts even then.
 	t.Started.Journal.NoteCut(t.runDeferredCallsFirst(ctx))
 	if t.c.App.DefersFirst() {

@@ -76,7 +76,7 @@ func (t *Turn) prepareOnDisk(ctx context.Context, v *decide.View, prep *preparat
 	// Do this before locking the journal: it queries the cluster, which may query this member.
 	rules := t.c.Trial.nextRules(prep.usesPrevious)
 
-	if err := t.claimInJournal(v, prep, rules); err != nil {
+	if err := t.claimInJournal(ctx, v, prep, rules); err != nil {
 		return nil, err
 	}
 	return t.prepareFiles(ctx, v, prep.release, rules)
@@ -84,11 +84,13 @@ func (t *Turn) prepareOnDisk(ctx context.Context, v *decide.View, prep *preparat
 
 // claimInJournal closes the last turn in the journal, and begins this one. rules are the limits of the coming trial, or
 // nil.
-func (t *Turn) claimInJournal(v *decide.View, prep *preparation, rules *journal.Guard) error {
+func (t *Turn) claimInJournal(ctx context.Context, v *decide.View, prep *preparation, rules *journal.Guard) error {
 	rollback := v.Run.Kind == tracking.KindRollback
 	release := prep.release.Release()
 	skipped := t.c.Checker.skipped(v.Run.Overrides)
 	routes := t.Canary.Routes()
+	databases := t.Data.listDatabases(ctx, v)
+	vouched := rollback && t.Data.confirmsReadable() // the check of the rollback has asked the hook
 	var predecessor journal.Predecessor
 	if !rollback {
 		predecessor = t.NextUpgrade.Result(release, skipped)
@@ -137,6 +139,11 @@ func (t *Turn) claimInJournal(v *decide.View, prep *preparation, rules *journal.
 		j.KeepsCopies = true
 		j.CopyOptional = slices.Contains(skipped, precheck.DataCopy)
 		j.Guard = rules
+		j.Databases = databases
+		j.VouchedFor = ""
+		if vouched {
+			j.VouchedFor = j.NewVersion
+		}
 	})
 }
 

@@ -61,6 +61,7 @@ func (t *Trial) finish(fate watchdogFate) {
 	if fate == watchdogStops {
 		t.Started.Watchdog.Over()
 	}
+	t.Data.confirmed()
 	if t.c.Confirm != nil {
 		t.c.Confirm()
 	}

@@ -32,7 +32,7 @@ const (
 	CopyAtRisk   Obstacle = "copy-at-risk"  // the target's library might overwrite the data with their copy
 	Unreadable   Obstacle = "unreadable"    // the Readable hook objects
 	Unanswered   Obstacle = "unanswered"    // the Readable hook has given no answer
-	Unvouched    Obstacle = "unvouched"     // run and bake time are over, and no hook vouches for the data
+	Unvouched    Obstacle = "unvouched"     // nobody vouches for a database or, after run and bake time, for any data
 	Noted        Obstacle = "noted"         // the journal has an earlier refusal, for processes that cannot gather the facts
 	Diverged     Obstacle = "diverged"      // the target mishandles entries of the replicated log
 	Withdrawn    Obstacle = "withdrawn"     // the publisher has withdrawn the target
@@ -81,9 +81,12 @@ func Decide(facts Facts, occasion Occasion) Answer {
 // obstacles returns the obstacles that count on the occasion, in the order in which they are reported.
 func (o Occasion) obstacles() []Obstacle {
 	switch o {
-	case AtStart, OnPutBack:
-		// The server is down or hangs, so only what makes the rollback impossible counts.
+	case AtStart:
+		// The server is down, so only what makes the rollback impossible counts.
 		return []Obstacle{Migrated, Unreadable, NoTarget}
+	case OnPutBack:
+		// The server is down or hangs, but the target would not start on a database for which nobody vouches.
+		return []Obstacle{Migrated, Unreadable, NoTarget, Unvouched}
 	case InTrial:
 		// The target was serving moments ago.
 		return []Obstacle{Disabled, Migrated, Unreadable, NoTarget}
@@ -94,7 +97,7 @@ func (o Occasion) obstacles() []Obstacle {
 		return []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, Noted, Withdrawn, Failed, Alarmed, DataRestored}
 	case OnRequest:
 		// Other obstacles are warnings, because nothing else may restore service.
-		return []Obstacle{NoTarget, Migrated, Barrier, Unreadable, Unanswered}
+		return []Obstacle{NoTarget, Migrated, Barrier, Unvouched, Unreadable, Unanswered}
 	}
 	return []Obstacle{NoTarget, Migrated, Withdrawn, Diverged, Superseded, Alarmed}
 }

@@ -39,6 +39,8 @@ func TestDiffersFromReleasedOnlyAsIntended(t *testing.T) {
 		intended := map[Occasion]bool{
 			AfterAcceptance: released(f, AfterAcceptance) && !f[Barrier],
 			AfterRollback:   !cannotReturn && !mustNotReturn,
+			OnRequest:       released(f, OnRequest) && !f[Unvouched],
+			OnPutBack:       released(f, OnPutBack) && !f[Unvouched],
 			AsAdvice:        released(f, AsAdvice) && !f[Alarmed],
 		}
 
