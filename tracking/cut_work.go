@@ -17,6 +17,10 @@ type CutWork struct {
 	// Lines holds the first eight events, numbered from 1.
 	Lines []Line `json:"lines"`
 
+	// Jobs reports that not only requests and connections were aborted, but the application's own work: its Stop hook
+	// failed or ran out of time, or it was still busy after BusyTimeout. Older library versions do not set it.
+	Jobs bool `json:"jobs,omitempty"`
+
 	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
@@ -27,6 +31,15 @@ func (r Run) CutWork() *CutWork {
 		return nil
 	}
 	return r.Cut
+}
+
+// MarkCutJobs sets [CutWork.Jobs], after an event of type member.cut was added. It does not change copies of r.
+func (r *Run) MarkCutJobs() {
+	if old := r.CutWork(); old != nil {
+		marked := *old
+		marked.Jobs = true
+		r.Cut = &marked
+	}
 }
 
 // noteCut counts l, an event about requests or jobs that a restart has aborted. It keeps the first few in r.Cut, so

@@ -1530,6 +1530,7 @@ components:
       properties:
         run: { type: string }
         total: { type: integer, description: Number of such lines }
+        jobs: { type: boolean, description: "A Stop hook failed or ran out of time, or a member was still busy" }
         lines: { type: array, description: The first eight, items: { $ref: "#/components/schemas/Line" } }
     Line:
       type: object

@@ -335,5 +335,5 @@ func redactCutWork(c *tracking.CutWork) *tracking.CutWork {
 	if c == nil {
 		return nil
 	}
-	return &tracking.CutWork{Run: c.Run, Total: c.Total, Lines: edited(c.Lines, redactLine)}
+	return &tracking.CutWork{Run: c.Run, Total: c.Total, Jobs: c.Jobs, Lines: edited(c.Lines, redactLine)}
 }

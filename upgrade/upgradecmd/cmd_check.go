@@ -183,9 +183,6 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	// Nothing blocks the upgrade, but some warnings need the operator's consent.
 	text, warnings := screen.ReadyText(report)
 	s.done("checked", text, map[string]any{"warnings": warnings})
-	if err := s.confirmOlder(ctx, report.Checks); err != nil {
-		return err
-	}
 	return s.confirmNextStart(ctx, report.Checks)
 }
 

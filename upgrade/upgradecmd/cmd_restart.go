@@ -30,7 +30,7 @@ restarts wait for it, and end if it fails.
 With --installed, each member starts the binary that a package has put at its
 path, unless it already runs it. No signature is checked, so each server must
 have PRODUCT_NO_UPGRADE set.`+"\n\n"+watchHelp+"\n\n"+outageHelp)
-	cmd.Flags().Bool("watch", false, "wait until the restart finishes or fails")
+	addWatch(cmd)
 	cmd.Flags().Bool("installed", false, "start the binary that a package has installed")
 	cmd.Flags().Bool("allow-downgrade", false, "with --installed, accept an older version")
 	cmd.Flags().String("stagger", "", "leave this `DURATION` between one member and the next, such as 5m")
@@ -150,7 +150,10 @@ func (s *session) restartOptions(members []string) (api.RestartOptions, error) {
 func (s *session) watchRestart(ctx context.Context, c client, from api.Status) error {
 	s.onInterrupt("That does not affect the "+situation.RestartKind(from.RollingRestart)+".",
 		"Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
-	return s.followRestart(ctx, c, &from)
+	if err := s.followRestart(ctx, c, &from); err != nil {
+		return err
+	}
+	return cutJobsError(from.RollingRestart.Cut)
 }
 
 // followRestart prints the progress of the rolling restart in *now until it ends, and keeps *now up to date. It returns

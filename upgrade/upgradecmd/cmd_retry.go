@@ -21,7 +21,8 @@ skipped, and all others are checked first. --forget excludes a permanently
 removed member, even from a running upgrade that is waiting for it.
 
 `+watchHelp+"\n\n"+outageHelp)
-	t.addWatchFlags(cmd)
+	addWatch(cmd)
+	addAll(cmd)
 	cmd.RunE = t.verb(jsonLines, runRetry)
 	return cmd
 }

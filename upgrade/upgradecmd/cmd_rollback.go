@@ -28,10 +28,10 @@ time, to undo a rollback, or to go to a newer version, name the destination with
 After a bad release was replaced, --to also reaches the last good one.
 
 The restored version is observed. If it fails every request, or loses writes in
-a cluster, an alarm is raised and may hold the run; --watch then exits with 27.
+a cluster, an alarm is raised and may hold the run; the exit code is then 27.
 
 A fleet (replicas that share a database) returns to the release that it last
-ran, and reinstalls it on members that lack the binary. --watch fails if a
+ran, and reinstalls it on members that lack the binary. The command fails if a
 serving member is left behind, unless --forget or --max-failures covers it.
 
 If the previous version cannot read the data, --restore-data restores the
@@ -41,7 +41,8 @@ During an upgrade, --now cancels it and the server then starts the rollback. Any
 member accepts the request, and the command need not keep running.
 
 `+watchHelp+"\n\n"+outageHelp)
-	t.addWatchFlags(cmd)
+	addWatch(cmd)
+	addAll(cmd)
 	cmd.RunE = t.verb(jsonLines, runRollback)
 	return cmd
 }

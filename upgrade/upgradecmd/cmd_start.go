@@ -19,15 +19,19 @@ func (t *tree) start() *cobra.Command {
 		`Start the upgrade to the staged archive. The upgrade runs on the server.
 Starting an upgrade that is in progress has no effect.
 
-`+watchHelp+"\n\n"+outageHelp)
+The command waits for the result with --watch, or if you have confirmed it at a
+prompt. Otherwise it returns once the work has begun.
+
+`+outageHelp)
 	cmd.Aliases = []string{"run"}
-	t.addWatchFlags(cmd)
+	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
+	addAll(cmd)
 	cmd.RunE = t.verb(jsonLines, runStart)
 	return cmd
 }
 
-// runStart implements the start command, which begins the upgrade to the uploaded release. It first warns of a
-// downgrade or a risky restart, and may wait for the result.
+// runStart implements the start command, which begins the upgrade to the uploaded release. It first warns of a risky
+// restart, and may wait for the result.
 func runStart(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("start takes no arguments; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))
@@ -37,14 +41,11 @@ func runStart(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 
-	if err := s.confirmStaged(ctx, c); err != nil {
-		return err
-	}
 	if err := s.checkNextStart(ctx, c, tracking.Staged); err != nil {
 		return err
 	}
 
-	if s.waitsForResult() {
+	if s.startWaits() {
 		return s.startAndWatch(ctx, c)
 	}
 
@@ -66,6 +67,23 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	s.reportStarted(before)
 	s.printUnfinished("upgrade")
 	return nil
+}
+
+// startWaits reports whether start watches the upgrade. Without --watch, it does so only for a person, because scripts
+// use start to return at once. A terminal alone proves no person, since "ssh -t" and sudo give one to scripts.
+func (s *session) startWaits() bool {
+	if s.cmd.Flags().Changed("watch") {
+		return flagBool(s.cmd, "watch")
+	}
+	if s.json {
+		return false
+	}
+	if s.runOptions.PauseAfter > 0 { // the run will wait for the operator's next command
+		return false
+	}
+
+	answeredPrompt := s.answers != nil
+	return answeredPrompt
 }
 
 // checkNotCancelling returns a refusal if the run in status is being cancelled, with or without a rollback to follow.
@@ -114,6 +132,15 @@ func (s *session) reportExistingRun(before *api.Status) bool {
 
 	s.warnBegun(before)
 	return true
+}
+
+// printUnfinished prints that the work which the command has begun, such as "rollback", has no result yet, and how to
+// wait for one.
+func (s *session) printUnfinished(work string) {
+	s.printText(func(term.View) []string {
+		return []string{"The " + work + " has not finished, and may still fail. --watch waits for the result."}
+	})
+	s.printWatchHint()
 }
 
 // printWatchHint prints the command that watches what has just begun.

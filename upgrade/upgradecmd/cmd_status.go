@@ -18,11 +18,11 @@ import (
 func (t *tree) status() *cobra.Command {
 	cmd := leaf("status", "Show upgrade progress and member versions",
 		`Show the progress of the upgrade, each member's version, and the next steps.
-With --watch, wait until the run ends; the exit code reports its outcome.
-Otherwise the exit code is 0 if the status could be read. Without a quorum or
-a fleet's database, the member shows what it knows, marked as stale.
+The exit code is 0 unless the severity is critical, which gives a code below,
+or the status is stale, which gives 7. It is stale without a quorum or a fleet's
+database. With --watch, wait until the run ends, and report its outcome.
 
-With --exit-code:
+--exit-code reports every state:
    0  ok           idle or finished, and nothing is critical
    4, 9            the run failed, or was cancelled
    5  needs-hands  a member is down, or has another critical problem
@@ -35,14 +35,14 @@ With --exit-code:
   26  unavailable  no quorum or database, or too few members serve
   27  alarm        no run is in progress, and there is an alarm or a withdrawal
 
---strict is --exit-code for monitoring: it gives 27 instead of 0 or 20 to 22
-after an automatic rollback, and whenever a withdrawn release is running. A
-standalone server that has rolled itself back gives 25 with either flag. To
-stay on the restored version and end the report of a rollback, run "unstage".`)
+--strict is --exit-code for monitoring: it never gives 0 or 20 to 22 beside a
+critical problem or after an automatic rollback. To stay on the restored version
+and end the report of a rollback, run "unstage".`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
-	cmd.Flags().Bool("strict", false, "like --exit-code, but also exit 27 for a late rollback or a withdrawal")
-	cmd.Flags().Bool("fresh", false, "exit 7 instead of showing a stale status if the cluster is unreachable")
+	cmd.Flags().Bool("strict", false, "like --exit-code, but also exit 27 after an automatic rollback")
+	cmd.Flags().Bool("fresh", false, "")
+	_ = cmd.Flags().MarkHidden("fresh") // a stale status fails anyway, but scripts still pass the flag
 	cmd.Flags().String("member", "", "show this member only")
 	addAll(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("member", t.completeMembers(func(api.StatusMember) bool { return true }))
@@ -81,23 +81,55 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 	document := situation.Document{Status: status, Situation: summary}
 	s.document(document, func() []string { return screen.StatusText(view, &status, summary) })
 
-	code := codeOfState(summary.State)
-	strict := flagBool(s.cmd, "strict")
-	if strict && hidesBadRelease(code, &status) {
-		code = CodeAlarm
-	}
-	if (strict || flagBool(s.cmd, "exit-code")) && code != CodeOK {
+	if code := s.codeOfStatus(&status, summary); code != CodeOK {
 		return &ExitError{Code: code}
 	}
 	return nil
 }
 
+// codeOfStatus returns the exit code of the status command without --watch.
+func (s *session) codeOfStatus(status *api.Status, summary situation.Situation) int {
+	strict := flagBool(s.cmd, "strict")
+	reportsState := strict || flagBool(s.cmd, "exit-code")
+	code := codeOfState(summary.State)
+
+	switch {
+	case status.Stale && (!reportsState || code == CodeOK || flagBool(s.cmd, "fresh")):
+		return CodeUnknown
+	case strict && hidesBadRelease(code, status):
+		return CodeAlarm
+	case reportsState && !strict:
+		return code
+	}
+
+	if critical := codeOfCritical(summary); critical != CodeOK || !strict {
+		return critical
+	}
+	return code
+}
+
+// codeOfCritical returns the exit code for a critical situation, and CodeOK for any other. It is never a code that
+// scripts take for routine.
+func codeOfCritical(summary situation.Situation) int {
+	if summary.Severity != situation.Critical {
+		return CodeOK
+	}
+	if code := codeOfState(summary.State); !isRoutine(code) {
+		return code
+	}
+	return codeOfState(situation.CriticalState(summary.Findings[0]))
+}
+
+// isRoutine reports whether code stands for a state that every upgrade passes through.
+func isRoutine(code int) bool {
+	return slices.Contains([]int{CodeOK, CodeStaged, CodeWorking, CodeWaiting}, code)
+}
+
 // hidesBadRelease reports whether monitoring would take code for normal, although a release was rolled back
 // automatically, or a withdrawn one is running.
 func hidesBadRelease(code int, status *api.Status) bool {
-	looksNormal := slices.Contains([]int{CodeOK, CodeStaged, CodeWorking, CodeWaiting}, code)
 	withdrawn := status.Feed != nil && status.Feed.Withdrawn != ""
-	return looksNormal && (withdrawn || status.RolledBack != "")
+	return isRoutine(code) && (withdrawn || status.RolledBack != "")
 }
 
 // keepOnlyMember removes all members except id from status, with their lines in the event log. It returns a usage error
@@ -124,12 +156,6 @@ func (s *session) readStatus(ctx context.Context, args []string) (api.Status, cl
 		return api.Status{}, nil, err
 	}
 	s.reporter.Doing("")
-	if status.Stale && flagBool(s.cmd, "fresh") {
-		return status, nil, &unknownError{lines: []string{
-			whyStale(&status),
-			"  without --fresh:  " + s.tree.hint(s.cmd, "status"),
-		}}
-	}
 	return status, c, nil
 }
 
@@ -170,13 +196,13 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 }
 
 // codeOfEndedWatch returns the exit code of status --watch when nothing is in progress. It reports the last run's
-// result, or with --exit-code the present state.
+// result or else a critical problem, or with --exit-code the present state.
 func (s *session) codeOfEndedWatch(status *api.Status, summary situation.Situation) int {
 	switch {
 	case flagBool(s.cmd, "exit-code"):
 		return codeOfState(summary.State)
-	case situation.Ended(status):
+	case situation.Ended(status) && situation.Outcome(status) != situation.StateOK:
 		return codeOfState(situation.Outcome(status))
 	}
-	return CodeOK
+	return codeOfCritical(summary)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// Process exit codes, which mean the same for every command. Only "status --exit-code" returns 20 to 26.
+// Process exit codes, which mean the same for every command. Only "status" returns 20 to 26.
 const (
 	CodeOK         = 0 // success; for an upgrade, it has finished
 	CodeError      = 1 // any error not listed below
@@ -40,7 +40,7 @@ const (
 	CodeDrift   = 25 // no upgrade is in progress, but a member runs an unexpected version or shares its ID
 
 	CodeUnavailable = 26 // no member is serving, or fewer than a fleet's MinAvailable
-	CodeAlarm       = 27 // no upgrade is in progress, but there is an alarm, or a withdrawn release runs
+	CodeAlarm       = 27 // there is an alarm, a withdrawn release runs, or a restart has cut the application's jobs
 
 	CodeInterrupt = 130 // the command was interrupted by Ctrl-C; the upgrade continues
 	CodeTerminate = 143 // the command was stopped by SIGTERM; the upgrade continues

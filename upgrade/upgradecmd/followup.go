@@ -25,11 +25,16 @@ type followUp struct {
 	defaultRemedy string   // the advice for a refusal that has none
 }
 
-// addWatchFlags adds the --watch and --all flags to cmd.
-func (t *tree) addWatchFlags(cmd *cobra.Command) {
-	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
-	addAll(cmd)
+// watchHelp describes the result of retry, rollback and restart.
+const watchHelp = `The command waits for the result, and exits with 0 only after a success.`
+
+// addWatch adds the --watch flag to a command that waits for its result by default.
+func addWatch(cmd *cobra.Command) {
+	cmd.Flags().Bool("watch", true, "wait for the result; --watch=false returns once the work has begun")
 }
+
+// waitsForResult reports whether retry, rollback or restart watches the work that it begins.
+func (s *session) waitsForResult() bool { return flagBool(s.cmd, "watch") }
 
 // startFollowUp starts the retry or rollback that next describes, and may wait for it to end. before is the
 // status from before the request.
@@ -134,13 +139,13 @@ func (s *session) joinExistingRun(ctx context.Context, c client, before api.Stat
 }
 
 // verdictOnFinishedRollback waits for any pending verdict on the finished rollback in status, and returns an error if
-// there is an alarm.
+// it has left members behind, or there is an alarm.
 func (w *watch) verdictOnFinishedRollback(ctx context.Context, status api.Status) error {
 	now, err := w.awaitVerdict(ctx, status)
 	if err != nil {
 		return err
 	}
-	return alarmError(&now)
+	return resultError(&now)
 }
 
 // reportExcluded prints that the run no longer waits for the excluded members, if the status confirms it.

@@ -31,10 +31,10 @@ func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) erro
 	return s.confirmRestart(ctx)
 }
 
-// isMinorWarning reports whether c is a warning about which no question is asked. A downgrade has its own question.
+// isMinorWarning reports whether c is a warning about which no question is asked.
 func isMinorWarning(c api.Check) bool {
 	warns := c.Result == api.Fail && c.Severity == api.Warning
-	return warns && !needsConsent(c) && c.ID != api.CheckOlder
+	return warns && !needsConsent(c)
 }
 
 // needsConsent reports whether c warns that a server may fail to restart, or of data that a rollback cannot restore.

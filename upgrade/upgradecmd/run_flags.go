@@ -208,6 +208,9 @@ func withFlag(words []string, f *pflag.Flag) []string {
 	if value == "true" {
 		return append(words, name)
 	}
+	if f.DefValue == "true" {
+		return append(words, name+"=false")
+	}
 	return words
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -47,7 +46,7 @@ func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 			return status, nil
 		}
 
-		// The command needs a current status. It fails at once with --fresh, and otherwise after its patience ends.
+		// The command needs a current status. It fails after its patience ends, or at once with --fresh.
 		if flagBool(c.s.cmd, "fresh") || time.Since(began) >= patience {
 			return api.Status{}, err
 		}
@@ -61,15 +60,6 @@ func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 			return api.Status{}, fmt.Errorf("%w; given up: %w", err, cause)
 		}
 	}
-}
-
-// whyStale explains in one line why status is stale.
-func whyStale(status *api.Status) string {
-	if situation.CutOff(status) {
-		return term.OneLine(status.Waiting.Message)
-	}
-	return "the cluster did not respond; " + term.Clean(status.ObservedBy) + " has only its copy from " +
-		term.Stamp(status.ObservedAt)
 }
 
 // withoutCause returns the message of refusal without the error of the store, which is too long to be printed twice.

@@ -35,6 +35,9 @@ type watch struct {
 	cancel        *tracking.Line // the transcript line that announced a cancellation
 	wantsRollback bool           // this command requested the rollback
 
+	// undoesWatchedRun is set for a rollback that only follows the command's own run, whose failure is the result.
+	undoesWatchedRun bool
+
 	failure *api.Refusal // of the watched run, if a rollback follows it automatically
 }
 

@@ -118,10 +118,35 @@ func (w *watch) reportEnd(status api.Status) error {
 		return lines
 	})
 
-	if code := codeOfState(situation.Result(&status)); code != CodeOK {
-		return &ExitError{Code: code, Err: endError(&status)}
+	if err := resultError(&status); err != nil {
+		return err
 	}
-	return alarmError(&status)
+	if w.undoesWatchedRun || status.Run == nil {
+		return nil
+	}
+	return cutJobsError(status.Run.Cut)
+}
+
+// resultError returns the exit error for the run that has ended in s, or nil if it has succeeded without an alarm.
+func resultError(s *api.Status) error {
+	if code := codeOfState(situation.Result(s)); code != CodeOK {
+		return &ExitError{Code: code, Err: endError(s)}
+	}
+	return alarmError(s)
+}
+
+// cutJobsError returns the exit error for a run or restart that has finished, but has aborted the application's own
+// work, or nil. Cut connections are no error, since their clients have noticed. cut may be nil.
+func cutJobsError(cut *tracking.CutWork) error {
+	if cut == nil || !cut.Jobs {
+		return nil
+	}
+	return &ExitError{Code: CodeAlarm, Err: &api.Refusal{
+		Kind:    api.Conflict,
+		Reason:  reasons.Failed,
+		Message: "finished, but work was cut on " + situation.CutText(cut),
+		Remedy:  "check whether that work has to be repeated",
+	}}
 }
 
 // endingText returns the result of the run that has ended in status, without the warnings that the watch has printed.

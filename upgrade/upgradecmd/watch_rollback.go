@@ -126,7 +126,7 @@ func (w *watch) toRollback(ctx context.Context, announced *api.StatusBack, statu
 		status = polled
 	}
 
-	rollbackWatch := &watch{s: w.s, c: w.c, last: status}
+	rollbackWatch := &watch{s: w.s, c: w.c, last: status, undoesWatchedRun: !w.wantsRollback}
 	if err := rollbackWatch.toEnd(ctx); err != nil {
 		return err
 	}

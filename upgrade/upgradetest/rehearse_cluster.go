@@ -107,7 +107,8 @@ func (c *clustered) upgrade() error {
 // upgrade's ID first, so that this rollback is not mistaken for an automatic one.
 func (c *clustered) rollBack() error {
 	c.undone = c.status.Run.ID
-	if err := c.serving(func() error { return c.run(c.finished, []string{"rollback", "--yes"}) }); err != nil {
+	rollback := []string{"rollback", "--yes", "--watch=false"} // run waits, and explains a failure better
+	if err := c.serving(func() error { return c.run(c.finished, rollback) }); err != nil {
 		return err
 	}
 	return c.expectOldMembers(c.Members)

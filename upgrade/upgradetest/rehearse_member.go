@@ -65,13 +65,16 @@ func (m *member) awaitStart(timeout time.Duration, ready func() error) (err erro
 	return err
 }
 
+// status returns the server's status. The command prints one even if its exit code reports a problem.
 func (m *member) status() (status api.Status, err error) {
-	out, err := m.command("status", "-o", "json", "--timeout", "10s")
-	if err != nil {
-		return status, err
-	}
+	out, code := m.Begin(m.Upgrade("status", "-o", "json", "--timeout", "10s"))()
+
 	// Skip to the first brace, because the application may log before it calls New.
-	if err := json.NewDecoder(strings.NewReader(out[max(0, strings.Index(out, "{\n")):])).Decode(&status); err != nil {
+	err = json.NewDecoder(strings.NewReader(out[max(0, strings.Index(out, "{\n")):])).Decode(&status)
+	if code != 0 && status.ObservedBy == "" {
+		return api.Status{}, fmt.Errorf("\"upgrade status\" exited with code %d:\n%s", code, out)
+	}
+	if err != nil {
 		return status, fmt.Errorf("read the output of \"upgrade status\": %w:\n%s", err, out)
 	}
 	return status, nil

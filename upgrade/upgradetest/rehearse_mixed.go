@@ -131,7 +131,8 @@ func (c *clustered) explain(step string, err error, advice string) string {
 		if len(m.Processes()) == 0 {
 			continue
 		}
-		if status, err := m.command("status", "--timeout", "10s"); err == nil {
+		if _, err := m.status(); err == nil {
+			status, _ := m.Begin(m.Upgrade("status", "--timeout", "10s"))()
 			return advice + "\n\n" + status
 		}
 	}

@@ -60,14 +60,14 @@ func (r *Record) Request(ctx context.Context, observe func(context.Context) (dec
 	})
 }
 
-// NoteRestartCut adds text, which describes requests or jobs that a restart has aborted, to the rolling restart with
+// NoteRestartCut adds cut, which describes requests or jobs that a restart has aborted, to the rolling restart with
 // the given ID, if that is still in the record. It waits only briefly, because clients may be waiting for this server.
-func (r *Record) NoteRestartCut(ctx context.Context, id, text string) error {
+func (r *Record) NoteRestartCut(ctx context.Context, id string, cut decide.Cut) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	return r.Update(ctx, r.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		v.Now = time.Now().UTC()
-		return v.NoteRestartCut(id, text), nil
+		return v.NoteRestartCut(id, cut), nil
 	})
 }
 

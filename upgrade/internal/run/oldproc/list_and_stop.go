@@ -126,7 +126,7 @@ func lostWorkNotice(member string, old oldfile.Entry, text string) api.Notice {
 // adds text to the current run, if there is one.
 func recordLostWork(ctx context.Context, rec *record.Record, member, restart, text string) error {
 	if restart != "" {
-		return rec.NoteRestartCut(ctx, restart, text)
+		return rec.NoteRestartCut(ctx, restart, decide.Cut{Text: text})
 	}
 	run, err := rec.Run(ctx)
 	if err == nil && run.ID != "" {

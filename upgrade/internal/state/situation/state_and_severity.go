@@ -196,7 +196,12 @@ func escalate(state State, worst Finding) State {
 	if state != StateOK || worst.Severity != Critical {
 		return state
 	}
-	if worst.Topic == TopicRelease || worst.Topic == Alarmed {
+	return CriticalState(worst)
+}
+
+// CriticalState returns the state that a critical finding stands for, whatever the run is doing.
+func CriticalState(worst Finding) State {
+	if worst.Topic == TopicRelease || worst.Topic == Alarmed || worst.Topic == TopicCanary {
 		return StateAlarm
 	}
 	return StateMemberDown
