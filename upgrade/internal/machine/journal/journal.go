@@ -141,6 +141,7 @@ type Journal struct {
 type Cut struct {
 	Run  string `json:"run"`
 	Text string `json:"text"`
+	Jobs bool   `json:"jobs,omitempty"` // see tracking.CutWork
 }
 
 // A rollbackNotice describes a local rollback to the application in the restored binary.

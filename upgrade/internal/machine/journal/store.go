@@ -75,15 +75,21 @@ func (s *Store) SealInMemory(change func(*Journal)) error {
 // NoteCut records a description of work that a restart has aborted, for the next process to report, unless text is
 // empty. It also works after Seal, since an automatic rollback stops the application after sealing. The caller logs the
 // cause, so a write error is ignored.
-func (s *Store) NoteCut(text string) {
-	if text == "" {
+func (s *Store) NoteCut(text string) { s.noteCut(Cut{Text: text}) }
+
+// NoteCutJobs is like NoteCut, for the application's own work rather than its connections.
+func (s *Store) NoteCutJobs(text string) { s.noteCut(Cut{Text: text, Jobs: true}) }
+
+func (s *Store) noteCut(cut Cut) {
+	if cut.Text == "" {
 		return
 	}
 
 	s.lockForChange()
 	defer s.mu.Unlock()
 
-	s.j.Cuts = append(slices.Clip(s.j.Cuts), Cut{Run: s.j.Run, Text: text})
+	cut.Run = s.j.Run
+	s.j.Cuts = append(slices.Clip(s.j.Cuts), cut)
 	_ = s.save(s.j)
 }
 

@@ -167,7 +167,7 @@ func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 // recordDrained records that this member is out of rotation, by asking for permission to restart. It first reports any
 // work that has outlasted BusyTimeout.
 func (r *Restarter) recordDrained(ctx context.Context, v decide.View) error {
-	r.noteCut(ctx, r.overruled)
+	r.noteCutJobs(ctx, r.overruled)
 	r.overruled = ""
 
 	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(fresh decide.View) (*tracking.Run, error) {

@@ -135,7 +135,7 @@ func TestRestart(t *testing.T) {
 		if w := f.Machines["m1"].Run().Restart.Waiting; w == nil || w.Reason != reasons.Stopping {
 			t.Errorf("during Stop, it waits for %+v", w)
 		}
-		if c := ends(t, f.Machines["m1"].Run, "", "2 of 2").Cut; c == nil || c.Total != 2 {
+		if c := ends(t, f.Machines["m1"].Run, "", "2 of 2").Cut; c == nil || !c.Jobs || c.Total != 2 {
 			t.Errorf("the result does not report both stops: %+v", c)
 		}
 	})
@@ -162,7 +162,7 @@ func TestRestart(t *testing.T) {
 		if again := begin(t, f.At("m3"), "m2"); again != id {
 			t.Errorf("the repeated request began %s, beside %s", again, id)
 		}
-		if c := ends(t, run, "", "1 of 1").Cut; c == nil || !strings.Contains(c.Lines[0].Text, "still busy") {
+		if c := ends(t, run, "", "1 of 1").Cut; c == nil || !c.Jobs || !strings.Contains(c.Lines[0].Text, "still busy") {
 			t.Errorf("the result hides the overruled job: %+v", c)
 		}
 		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Skip: []string{api.CheckBusy}})
@@ -236,7 +236,7 @@ func TestRestart(t *testing.T) {
 		before := stored(f)
 		cuts.Store(2)
 		begin(t, f.At("m1"), "m3")
-		if c := ends(t, run, "", "").Cut; c == nil || c.Total != 2 {
+		if c := ends(t, run, "", "").Cut; c == nil || c.Jobs || c.Total != 2 {
 			t.Errorf("%+v", c)
 		}
 		wantStored(f, before)

@@ -176,7 +176,7 @@ func (r *Restarter) stop(ctx context.Context) {
 			return v.NoteRestartStop(nonce, w), nil
 		})
 	})
-	r.noteCut(ctx, cut)
+	r.noteCutJobs(ctx, cut)
 }
 
 // ended reports whether no rolling restart is in progress.
@@ -199,7 +199,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	}
 
 	r.c.Log.Info("restart.member", "restart", current.ID, "member", v.Self, "method", r.c.App.Restart.Name)
-	r.noteCut(ctx, r.overruled) // the restart aborts any work that has outlasted BusyTimeout
+	r.noteCutJobs(ctx, r.overruled) // the restart aborts any work that has outlasted BusyTimeout
 	if current.Installed {
 		// Tell the new process which binary it replaces, through the environment. Take unsets the variable again.
 		barrier.Barrier{Dir: r.c.Started.Barrier().Dir, From: archive.Digest(v.Local.Digest)}.Pass()
@@ -324,6 +324,14 @@ func (r *Restarter) withdraw(ctx context.Context) {
 func (r *Restarter) noteCut(ctx context.Context, text string) {
 	if text != "" {
 		r.c.Log.Warn(decide.LineCut, "restart", r.id, "member", r.c.Self, "text", text)
-		_ = r.c.Record.NoteRestartCut(ctx, r.id, text)
+		_ = r.c.Record.NoteRestartCut(ctx, r.id, decide.Cut{Text: text})
+	}
+}
+
+// noteCutJobs is like noteCut, for the application's own work rather than its connections.
+func (r *Restarter) noteCutJobs(ctx context.Context, text string) {
+	if text != "" {
+		r.c.Log.Warn(decide.LineCut, "restart", r.id, "member", r.c.Self, "text", text)
+		_ = r.c.Record.NoteRestartCut(ctx, r.id, decide.Cut{Text: text, Jobs: true})
 	}
 }

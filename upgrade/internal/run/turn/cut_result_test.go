@@ -121,6 +121,7 @@ func TestCutWorkIsInTheResult(t *testing.T) {
 			history, err := cluster.At("m3").History(cluster.Ctx)
 			must(t, err)
 			wantCut(t, "hook", ended.Load().Cut, tt.wantTotal, tt.wantText)
+			wantEqual(t, "jobs were cut", ended.Load().Cut.Jobs, tt.name != "connections")
 			if tt.hookOnly {
 				return
 			}

@@ -41,9 +41,19 @@ func (t *Turn) ReportCuts(ctx context.Context) {
 		t.Started.Journal.NoteCut(text)
 	}
 	for _, c := range t.journal().Cuts {
-		if !t.addLine(ctx, decide.View{Run: tracking.Run{ID: c.Run}}, decide.LineCut, c.Text) {
+		if !t.addCut(ctx, c) {
 			return
 		}
 		t.noteInJournal(func(j *journal.Journal) { j.Cuts = j.Cuts[min(1, len(j.Cuts)):] })
 	}
+}
+
+// addCut adds aborted work to the transcript of its run, and reports whether it succeeded.
+func (t *Turn) addCut(ctx context.Context, cut journal.Cut) bool {
+	v := &decide.View{Run: tracking.Run{ID: cut.Run}}
+	return t.addLineAndEdit(ctx, v, decide.LineCut, cut.Text, func(run *tracking.Run) {
+		if cut.Jobs {
+			run.MarkCutJobs()
+		}
+	})
 }

@@ -294,7 +294,7 @@ func (t *Turn) stop(ctx context.Context, runID string) error {
 	})
 
 	// The Stop hook may have closed the record, so the aborted work is written to the journal.
-	t.Started.Journal.NoteCut(cut)
+	t.Started.Journal.NoteCutJobs(cut)
 	return err
 }
 

@@ -65,12 +65,18 @@ const lineTimeout = 2 * time.Second
 // addLine appends a line to the transcript (event log) of v.Run, and reports whether it succeeded. A failure is only
 // logged.
 func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) bool {
+	return p.addLineAndEdit(ctx, &v, kind, text, func(*tracking.Run) {})
+}
+
+// addLineAndEdit is like addLine, and applies edit to the run in the same write.
+func (p *Parts) addLineAndEdit(ctx context.Context, v *decide.View, kind, text string, edit func(*tracking.Run)) bool {
 	limited, cancel := wait.Within(ctx, lineTimeout)
 	defer cancel()
 
 	// EditRun also finds a run that a later one has replaced, and adds a decide.LineCut to its entry in the history.
 	found, err := p.Record.EditRun(limited, v.Run.ID, func(run *tracking.Run) bool {
 		run.Add(time.Now().UTC(), p.Self, kind, text)
+		edit(run)
 		return true
 	})
 	if err != nil {

@@ -2,12 +2,14 @@ package turn
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -43,7 +45,12 @@ func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 	// If the hook has failed or BusyTimeout is used up, the restart goes on. Warn of that only once.
 	delay, err := t.departure.Busy(ctx, run)
 	if err != nil && ctx.Err() == nil && !t.postponed.warned {
-		t.postponed.warned = t.addLine(ctx, *v, decide.LineWarning, "its upgrade goes on, although "+err.Error())
+		text := "its upgrade goes on, although " + err.Error()
+		if errors.Is(err, departure.ErrStillBusy) {
+			t.postponed.warned = t.addCut(ctx, journal.Cut{Run: v.Run.ID, Text: text, Jobs: true})
+		} else {
+			t.postponed.warned = t.addLine(ctx, *v, decide.LineWarning, text)
+		}
 	}
 	if delay.Reason == "" {
 		return false

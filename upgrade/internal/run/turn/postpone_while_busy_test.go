@@ -116,7 +116,8 @@ func TestBusy(t *testing.T) {
 
 		// The job never ends, so the member restarts after the remaining three minutes.
 		wantRestarts(t, cluster, "m1", 3*time.Minute+20*time.Second)
-		cluster.TranscriptHas(decide.LineWarning, "still busy after BusyTimeout (5m0s)")
+		cluster.TranscriptHas(decide.LineCut, "still busy after BusyTimeout (5m0s)")
+		wantEqual(t, "jobs were cut", cluster.Machines["m1"].Run().CutWork().Jobs, true)
 	})
 
 	InBubble(t, "asked again before the drain", func(t *testing.T) {

@@ -120,6 +120,6 @@ func (s *Shutdown) drain(ctx context.Context) (undo func()) {
 // stop calls the application's Stop hook or runs its deferred calls, and records any aborted work in the journal.
 func (s *Shutdown) stop(ctx context.Context) {
 	cut, _ := departure.New(s.app).Stop(ctx, departure.LocalRollback, nil)
-	s.started.Journal.NoteCut(cut)
-	s.started.Journal.NoteCut(runDeferredCalls(ctx, s.started, s.app))
+	s.started.Journal.NoteCutJobs(cut)
+	s.started.Journal.NoteCutJobs(runDeferredCalls(ctx, s.started, s.app))
 }

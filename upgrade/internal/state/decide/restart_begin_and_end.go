@@ -401,9 +401,15 @@ func sameWait(a, b *tracking.Waiting) bool {
 	return a.Reason == b.Reason && a.Member == b.Member && slices.Equal(a.Because, b.Because)
 }
 
+// A Cut describes work that a restart has aborted.
+type Cut struct {
+	Text string
+	Jobs bool // see tracking.CutWork
+}
+
 // NoteRestartCut returns the run with a note about work that the rolling restart id has aborted, or nil if the record
 // no longer has that restart.
-func (v *View) NoteRestartCut(id, text string) *tracking.Run {
+func (v *View) NoteRestartCut(id string, cut Cut) *tracking.Run {
 	if v.Run.Restart == nil || v.Run.Restart.ID != id {
 		return nil
 	}
@@ -411,7 +417,10 @@ func (v *View) NoteRestartCut(id, text string) *tracking.Run {
 	step := v.editRestart(func(r *tracking.Restart) {
 		// Run.Add maintains the list of aborted work, so a scratch run does that for the restart.
 		scratch := tracking.Run{ID: id, Cut: r.Cut}
-		scratch.Add(v.Now, v.Self, LineCut, text)
+		scratch.Add(v.Now, v.Self, LineCut, cut.Text)
+		if cut.Jobs {
+			scratch.MarkCutJobs()
+		}
 		r.Cut = scratch.Cut
 	})
 	return &step.Run
