@@ -34,7 +34,9 @@ func markerOf(feature string) (m marker, ok bool) {
 		SocketAliases:    {text: `json:"socket_aliases`},
 		OptionalUpgrades: {text: "upgrades-enabled"},
 
-		BuildSettings: {text: "\nbuild\t-compiler="},
+		// This string is computed, because a constant would be in every binary with this library, obfuscated or not.
+		// Older library versions have its beginning as a constant, so it is the whole line.
+		BuildSettings: {text: strings.ToLower("\nBUILD\t-COMPILER=GC\n")},
 
 		// This string is computed. A constant would also end up in a binary that uses only package restart, which would
 		// then be mistaken for one that can be started as a probe.

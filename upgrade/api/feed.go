@@ -109,6 +109,9 @@ type StatusFeed struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// Policy is the cluster's policy for automatic updates.
 	Policy FeedPolicy `json:"policy"`
+	// Settings is Policy with the settings that an earlier mode had and the present one does not use, such as the window
+	// after a change to AutoOff. It is nil if there are none. The auto command applies them again with that mode.
+	Settings *FeedPolicy `json:"settings,omitempty"`
 
 	// CacheAge is how long an HTTP cache had held the feed at CheckedAt, according to the response's Age header.
 	CacheAge time.Duration `json:"cache_age_ns,omitempty"`

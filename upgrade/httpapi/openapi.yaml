@@ -1235,6 +1235,7 @@ components:
         checked_at: { $ref: "#/components/schemas/Time" }
         expires: { $ref: "#/components/schemas/Time" }
         policy: { $ref: "#/components/schemas/Policy" }
+        settings: { $ref: "#/components/schemas/Policy" } # with those of an earlier mode that this one does not use
         cache_age_ns: { type: integer, description: How long a cache had held the feed when it was fetched }
         latest: { type: string, description: Version that the route latest would stage }
         withdrawn: { type: string, description: Why a version that runs was withdrawn }

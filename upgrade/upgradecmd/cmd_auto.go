@@ -2,14 +2,11 @@ package upgradecmd
 
 import (
 	"context"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/window"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -20,9 +17,9 @@ const retryFlag = "retry-rolled-back"
 
 func (t *tree) auto() *cobra.Command {
 	cmd := leaf("auto [off|notify|download|install]", "Show or set the automatic update policy",
-		`Show or replace the cluster's update policy. Omitted flags are reset to their
-defaults. Before it loosens or drops a restriction, the command warns; on a
-terminal, download and install also ask for confirmation.
+		`Show or change the cluster's update policy. Omitted flags keep their values,
+even across a mode that does not use them. To remove one, give it the value
+"default", as in --window default, or turn it off, as in --by-zone=false.
 
   off       read the feed only on request, and stop any download
   notify    report new releases in status, metrics and the webhook (default)
@@ -39,7 +36,7 @@ The default bake time is the server's, or 1h. "status" explains delays.`)
 	f.String("min-age", "", "delay after a release is first seen, such as 3d or 0 (default for install: 24h)")
 	f.String("only", "", "largest version change: patch, minor or major (default: minor; patch before 1.0)")
 	f.String("channel", "", "channel to follow in addition to stable, such as beta")
-	f.Float64("wariness", 0, "position in a phased rollout, from 0 (first) to 1 (last) (default: varies by release)")
+	f.String("wariness", "", "position in a phased rollout, from 0 (first) to 1 (last) (default: varies by release)")
 	f.Bool(retryFlag, false, "with install: retry a release twice, a day apart, after any automatic rollback")
 	_ = cmd.RegisterFlagCompletionFunc("only", cli.Fixed("patch", "minor", "major"))
 	cmd.ValidArgsFunction = cli.Fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)
@@ -50,11 +47,10 @@ The default bake time is the server's, or 1h. "status" explains delays.`)
 // runAuto implements the auto command. It sets the automatic update policy if args has a mode, and prints the policy in
 // effect.
 func runAuto(ctx context.Context, s *session, args []string) error {
-	policy, err := policyFlags(s.cmd, s.runOptions)
-	if err != nil {
+	if _, err := s.withPolicyFlags(api.FeedPolicy{}); err != nil { // report a bad value before connecting
 		return err
 	}
-	flagsWithoutMode := len(args) == 0 && policy != api.FeedPolicy{}
+	flagsWithoutMode := len(args) == 0 && s.hasPolicyFlags()
 	if len(args) > 1 || flagsWithoutMode {
 		return usagef("specify one of off, notify, download or install, and quote values that contain spaces")
 	}
@@ -66,8 +62,7 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 
 	hasMode := len(args) == 1
 	if hasMode {
-		policy.Mode = args[0]
-		if err := s.setPolicy(ctx, c, policy); err != nil {
+		if err := s.setPolicy(ctx, c, args[0]); err != nil {
 			return err
 		}
 	}
@@ -86,21 +81,37 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 		}
 	}
 	// Turning automatic installation off does not cancel an upgrade in progress, so warn of one.
-	if hasMode && policy.Mode != api.AutoInstall {
+	if hasMode && args[0] != api.AutoInstall {
 		s.warnOfUpgrade(&status)
 	}
 	s.document(status.Feed, func() []string { return screen.FeedLines(s.outView(0), status.Feed) })
 	return nil
 }
 
-// setPolicy replaces the server's automatic update policy, after any confirmation that this needs.
-func (s *session) setPolicy(ctx context.Context, c client, policy api.FeedPolicy) error {
-	if err := s.confirmPolicy(ctx, c, policy); err != nil {
+// setPolicy gives the server's automatic update policy that mode, and the values of the command's flags.
+func (s *session) setPolicy(ctx context.Context, c client, mode string) error {
+	// A mode that stops downloads has no restrictions to lose, so it is worth a try without the current policy.
+	status, err := c.Status(ctx)
+	downloads := mode == api.AutoDownload || mode == api.AutoInstall
+	if err != nil && downloads {
+		return err
+	}
+	if downloads && status.Feed != nil && status.Feed.Policy.Mode == "" && status.Feed.Problem != nil {
+		return &api.Refusal{
+			Kind:    api.Unavailable,
+			Reason:  status.Feed.Problem.Reason,
+			Message: "cannot read the current policy, whose settings would be lost: " + status.Feed.Problem.Message,
+			Remedy:  "repeat the command",
+		}
+	}
+
+	policy, err := s.withPolicyFlags(keptPolicy(status.Feed, mode))
+	if err != nil {
 		return err
 	}
 
 	s.onInterrupt("Whether the policy was set is not known.", "Check:  "+s.tree.hint(s.cmd, "auto"))
-	_, err := c.SetPolicy(ctx, policy)
+	_, err = c.SetPolicy(ctx, policy)
 	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.BadRequest {
 		// The policy comes from the command line, so the server has found a usage error.
 		return usagef("%s", term.Clean(refusal.Message))
@@ -123,74 +134,4 @@ func (s *session) warnOfUpgrade(now *api.Status) {
 		state = " is paused"
 	}
 	s.warn("the upgrade to " + screen.VersionText(now.Run.To) + state + "; check it:  " + s.tree.hint(s.cmd, "status"))
-}
-
-// policyFlags builds an automatic update policy, without its mode, from the flags of the auto command.
-func policyFlags(cmd *cobra.Command, run rollout.Options) (api.FeedPolicy, error) {
-	policy := api.FeedPolicy{
-		Window:          flagText(cmd, "window"),
-		Only:            flagText(cmd, "only"),
-		Channel:         flagText(cmd, "channel"),
-		RetryRolledBack: flagBool(cmd, retryFlag),
-		BakeTime:        run.BakeTime,
-		Rollout:         run.Rollout,
-	}
-
-	// Normalize the window, to compare it with the stored one.
-	if normalized := window.Normalize(policy.Window); normalized != "" {
-		policy.Window = normalized
-	}
-
-	if cmd.Flags().Changed("wariness") {
-		wariness, _ := cmd.Flags().GetFloat64("wariness")
-		inRange := wariness >= 0 && wariness <= 1 // false for NaN
-		if !inRange {
-			return policy, usagef("--wariness is from 0 to 1")
-		}
-		policy.Wariness = &wariness
-	}
-
-	var err error
-	policy.MinAge, err = cli.FlagSpan(cmd, "min-age")
-	return policy, err
-}
-
-// confirmPolicy warns about the restrictions that the new policy, next, loosens or drops, and asks for confirmation on
-// a terminal.
-func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPolicy) error {
-	status, err := c.Status(ctx)
-	// A policy that downloads releases is not sent to an unreachable server. One that stops downloads is worth a try.
-	if isConnection(err) && downloadsReleases(next) {
-		return err
-	}
-	if err != nil {
-		// A caller may have permission to set the policy, but not to read it.
-		s.warn("cannot read the current policy; its restrictions are replaced")
-	}
-
-	// There is nothing to confirm if the current policy is unknown, as after an error, or if it downloads nothing and
-	// so has no restrictions to lose.
-	if status.Feed == nil || !downloadsReleases(status.Feed.Policy) {
-		return nil
-	}
-
-	changes := s.loosenedRestrictions(status.Feed.Policy, next)
-	if len(changes) == 0 {
-		return nil
-	}
-	s.warn("the new policy " + strings.Join(changes, "; ") + ". Omitted flags are reset to their defaults.")
-
-	// Turning automatic updates off is never held up, and neither is a script.
-	if !downloadsReleases(next) || !s.interactive() {
-		return nil
-	}
-	return s.confirm(ctx, confirmation{
-		question:   "Apply the new policy? [y/N] ",
-		ifDeclined: "repeat the command with the flags that you want to keep",
-	})
-}
-
-// downloadsReleases reports whether policy lets the server download or install releases automatically.
-func downloadsReleases(policy api.FeedPolicy) bool {
-	return policy.Mode == api.AutoDownload || policy.Mode == api.AutoInstall
 }

@@ -52,6 +52,22 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 	return c.checkAnswer(answer)
 }
 
+// confirmHazards asks whether to write a feed although it may strand servers, in the ways that hazards describe.
+func (s *session) confirmHazards(ctx context.Context, hazards []string) error {
+	var sentences []string
+	for _, hazard := range hazards {
+		sentences = append(sentences, term.Clean(hazard)+".")
+	}
+	return s.confirm(ctx, confirmation{
+		required:     "the feed was not written, because it may strand servers:\n" + strings.Join(sentences, "\n"),
+		withYesIntro: "If that is intended",
+		withYes:      "repeat the command with --yes",
+		consequences: sentences,
+		question:     "Write the feed anyway? [y/N] ",
+		ifDeclined:   "fix the release or the keys, and repeat the command",
+	})
+}
+
 // checkAnswer returns a refusal unless answer is one that c accepts. If c lists no accepted answers, it is a yes-or-no
 // question, and case does not matter.
 func (c confirmation) checkAnswer(answer string) error {

@@ -103,7 +103,7 @@ func (s *session) readRunFlags(args []string) error {
 // readGivenRunFlags stores the upgrade flags that the operator has set in s.runOptions. It stops at the first error.
 func (s *session) readGivenRunFlags() error {
 	for _, option := range s.runFlags(s.cmd, &s.runOptions) {
-		if !s.cmd.Flags().Changed(option.Flag) {
+		if !s.cmd.Flags().Changed(option.Flag) || resetsFlag(s.cmd, option.Flag) {
 			continue
 		}
 		if err := readRunFlag(s.cmd, option); err != nil {

@@ -147,6 +147,7 @@ func (t *tree) releaseVerb(b release.Body) func(*cobra.Command, []string) error 
 			OnInterrupt: s.onInterrupt,
 			Result:      s.document,
 			AskSecret:   s.askSecret,
+			Confirm:     s.confirmHazards,
 			Open:        s.openArchive,
 		}, args)
 	})

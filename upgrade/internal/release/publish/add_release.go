@@ -41,6 +41,8 @@ type Draft struct {
 	Embedded []string // IDs of the possible keys that all examined server binaries have; nil if none was examined
 	HasKey   bool     // a server binary has a public key that is not part of a base64 asset
 
+	Faults []string // the reasons for which servers may reject the release
+
 	Channel    string // defaults to stable, or to beta for a pre-release
 	Notes      string
 	Rollout    time.Duration
@@ -48,7 +50,7 @@ type Draft struct {
 }
 
 // Add writes the archives of d, and adds the release to the feed, which Save then writes. If the feed already has the
-// release with identical archives, Add only updates its notes and URLs.
+// release with identical archives, Add only updates its notes and URLs. It writes nothing unless Confirm succeeds.
 func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool, err error) {
 	manifest := &d.Manifest
 	published := f.Feed.Find(manifest.Version) // the feed's existing entry; nil for a new release
@@ -78,25 +80,40 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	if err != nil {
 		return r, false, err
 	}
-	if published != nil {
-		if err := requireSameArchives(published, r.Archives); err != nil {
-			return r, false, err
-		}
-	}
-	for _, a := range r.Archives {
-		if err := f.place(filepath.Join(work, path.Base(a.Path)), a); err != nil {
-			return r, false, err
-		}
-	}
 
+	archives := r.Archives
 	if published == nil {
 		f.insert(&r, d)
-		return r, true, nil
+		changed = true
+	} else {
+		if err := requireSameArchives(published, archives); err != nil {
+			return r, false, err
+		}
+		f.Warnings = append(f.Warnings, d.Faults...) // they were confirmed when the release was added
+		f.warnOfIgnoredPromotion(published, d.Channel, r.RolloutHours)
+		changed = updateNotesAndURLs(published, r)
+		r = *published
 	}
 
-	f.warnOfIgnoredPromotion(published, d.Channel, r.RolloutHours)
-	changed = updateNotesAndURLs(published, r)
-	return *published, changed, nil
+	if changed {
+		if err := f.Confirm(); err != nil {
+			return r, false, err
+		}
+	}
+	return r, changed, f.placeAll(ctx, work, archives)
+}
+
+// placeAll moves the archives from the directory work into the folder, unless ctx is done.
+func (f *Folder) placeAll(ctx context.Context, work string, archives []feed.Archive) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	for _, a := range archives {
+		if err := f.place(filepath.Join(work, path.Base(a.Path)), a); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // warnOfIgnoredPromotion warns if a draft asks for another channel or rollout than its release already has in the feed,
@@ -138,6 +155,10 @@ func requireSameArchives(published *feed.Release, rebuilt []feed.Archive) error 
 
 // insert adds the new release r, whose draft is d, to the feed, and warns about likely mistakes.
 func (f *Folder) insert(r *feed.Release, d Draft) {
+	for _, fault := range d.Faults {
+		f.warnOfHazard("%s", fault)
+	}
+
 	usualChannel := d.Channel == "" || d.Channel == feed.Stable || d.Channel == "beta"
 	usesChannel := func(other feed.Release) bool { return slices.Contains(other.Channels, d.Channel) }
 	if !usualChannel && !slices.ContainsFunc(f.Feed.Releases, usesChannel) {
@@ -188,7 +209,10 @@ func (f *Folder) build(ctx context.Context, d Draft, work string) (entries []fee
 	// add calls write to create the archive with the given name, and appends the archive's feed entry to entries.
 	add := func(name string, write func(path string) error) error {
 		file := filepath.Join(work, name)
-		if err := cmp.Or(context.Cause(ctx), write(file)); err != nil {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		if err := write(file); err != nil {
 			return err
 		}
 

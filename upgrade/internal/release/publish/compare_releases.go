@@ -9,8 +9,8 @@ import (
 )
 
 // Compare warns about platforms and signing keys that earlier releases had and r lacks, and about newer releases whose
-// servers cannot install r. It only warns, since each finding can be intended. It needs only the feed, not the older
-// archives. d is the draft of r, or zero if r is only being promoted.
+// servers cannot install r. Each finding can be intended, so it leaves the decision to Confirm. It needs only the
+// feed, not the older archives. d is the draft of r, or zero if r is only being promoted.
 func (f *Folder) Compare(r feed.Release, d Draft) {
 	f.warnOfLostPlatforms(r, d)
 	if r.Keys != nil {
@@ -27,9 +27,8 @@ func (f *Folder) warnOfLostPlatforms(r feed.Release, d Draft) {
 		lost := slices.DeleteFunc(platforms(old), func(p string) bool { return slices.Contains(accounted, p) })
 		accounted = append(accounted, lost...)
 		if len(lost) > 0 {
-			f.warn("%s has no build for %s, which %s has: those servers stay behind, or get the plain build in place "+
-				"of their variant. If that is not intended, do not upload this feed",
-				r.Version, strings.Join(lost, ", "), old.Version)
+			f.warnOfHazard("%s has no build for %s, which %s has: those servers stay behind, or get the plain build "+
+				"in place of their variant", r.Version, strings.Join(lost, ", "), old.Version)
 		}
 	}
 }

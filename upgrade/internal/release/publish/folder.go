@@ -31,6 +31,10 @@ type Config struct {
 	Trusted      []archive.PublicKey  // other keys that may have signed the existing feed
 	Expires      time.Time            // if zero, the feed keeps the length of its validity period
 
+	// Confirm is asked before a change that may strand servers, in the ways that hazards describe. Its error stops the
+	// change. If it is nil, the hazards are only warnings.
+	Confirm func(hazards []string) error
+
 	New         bool    // create the feed
 	CounterBase *uint64 // with New: see feed.Feed.CounterBase
 	First       string  // with New: an existing feed is accepted if it has this version, so that the job can be repeated
@@ -47,6 +51,9 @@ type Folder struct {
 	lock    *os.File
 	signers []string // IDs of the keys that signed the existing feed
 	added   string   // the version that Add has inserted
+	hazards []string // the warnings that are still to be confirmed
+
+	signersCompared bool
 }
 
 // Open locks c.Dir, and reads and verifies its feed. With c.New, it starts an empty feed. Errors about the feed are of
@@ -163,6 +170,24 @@ func (f *Folder) warn(format string, args ...any) {
 	f.Warnings = append(f.Warnings, fmt.Sprintf(format, args...))
 }
 
+// warnOfHazard adds a warning that servers may be unable to install this or any later release.
+func (f *Folder) warnOfHazard(format string, args ...any) {
+	f.warn(format, args...)
+	f.hazards = append(f.hazards, fmt.Sprintf(format, args...))
+}
+
+// Confirm passes the hazards of the changes so far to Config.Confirm, each only once. Call it before Save.
+func (f *Folder) Confirm() error {
+	f.warnOfLostSigners()
+
+	hazards := f.hazards
+	f.hazards = nil
+	if len(hazards) == 0 || f.c.Confirm == nil {
+		return nil
+	}
+	return f.c.Confirm(hazards)
+}
+
 func (f *Folder) note(format string, args ...any) {
 	f.Notes = append(f.Notes, fmt.Sprintf(format, args...))
 }
@@ -196,12 +221,6 @@ func (f *Folder) Save() error {
 	// Never write a feed that servers could not open.
 	if _, err := feed.Open(file, f.c.Product, f.publicKeys()); err != nil {
 		return err
-	}
-
-	for _, id := range f.signers { // the keys that signed the last issue
-		if !slices.Contains(f.keyIDs(), id) {
-			f.warn("the key %s does not sign the feed any more: servers that trust no other key stop following it", id)
-		}
 	}
 	return durable.WriteFile(f.Path(), file, 0o644)
 }

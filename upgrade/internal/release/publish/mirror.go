@@ -57,6 +57,9 @@ func Mirror(ctx context.Context, source *download.Source, c Config, fetching fun
 	if refusal := signed.Expired(time.Now()); refusal != nil {
 		f.warn("%s", refusal.Message)
 	}
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
 	return f, durable.WriteFile(f.Path(), signed.File, 0o644)
 }
 

@@ -15,9 +15,9 @@ func (f *Folder) compareKeys(r feed.Release, d Draft) {
 	earlier := predecessors(examined, r)
 	for _, old := range earlier {
 		if f.losesKey(old, r, d) {
-			f.warn("the binary of %s does not have the key that signs it, although %s has the key %s built in: unless "+
-				"servers now get the key from elsewhere, they will refuse every later release and withdrawal. If that is "+
-				"not intended, do not upload this feed", r.Version, old.Version, strings.Join(old.Keys, ", "))
+			f.warnOfHazard("the binary of %s does not have the key that signs it, although %s has the key %s built in: "+
+				"unless servers now get the key from elsewhere, they will refuse every later release and withdrawal",
+				r.Version, old.Version, strings.Join(old.Keys, ", "))
 			return
 		}
 	}
@@ -46,8 +46,8 @@ func (f *Folder) reportNewKeys(r feed.Release, d Draft, knownKeys []string) {
 			continue
 		}
 		if embedsKeys {
-			f.warn("the binary does not have the key %s, which signs this release: servers trust that key only if "+
-				"they get it from elsewhere. If that is not intended, do not upload this feed", id)
+			f.warnOfHazard("the binary does not have the key %s, which signs this release: servers trust that key "+
+				"only if they get it from elsewhere", id)
 		} else if d.Embedded != nil { // the binary was examined
 			f.note("the binary has no public key built in: servers must get the key %s from their configuration", id)
 		}
@@ -77,5 +77,19 @@ func (f *Folder) recordKeys(r *feed.Release, d Draft) {
 		r.Keys = slices.DeleteFunc(slices.Clone(d.Embedded), func(id string) bool {
 			return !slices.Contains(r.SigningKeys, id)
 		})
+	}
+}
+
+// warnOfLostSigners warns once of each key that has signed the last issue of the feed, and does not sign the next.
+func (f *Folder) warnOfLostSigners() {
+	if f.signersCompared {
+		return
+	}
+	f.signersCompared = true
+
+	for _, id := range f.signers {
+		if !slices.Contains(f.keyIDs(), id) {
+			f.warnOfHazard("the key %s does not sign the feed any more: servers that trust no other key stop following it", id)
+		}
 	}
 }

@@ -141,6 +141,8 @@ func (f *Follower) normalizePolicy(p api.FeedPolicy) (api.FeedPolicy, error) {
 
 // encodePolicy sets the fields of s that store the policy p.
 func (s *sharedState) encodePolicy(p api.FeedPolicy) {
+	s.Settings = rollout.WithUnused(p, s.settings())
+
 	// Older library versions cannot read a policy with these two options, so each is stored beside it.
 	stored := p
 	stored.RetryRolledBack = false

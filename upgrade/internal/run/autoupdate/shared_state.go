@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // recordKey is the key of sharedState in the record. Older library versions ignore it.
@@ -34,11 +35,18 @@ type sharedState struct {
 	RetryPolicy json.RawMessage `json:"retry_policy"`
 	FetchPolicy json.RawMessage `json:"fetch_policy"` // the same for Rollout.FetchByWave
 
+	// Settings is the policy with the settings that its mode does not use, which are kept for a later mode that does.
+	// An older library version may have replaced Policy since, so read it through settings.
+	Settings api.FeedPolicy `json:"settings"`
+
 	policy     api.FeedPolicy    // the decoded Policy; off if it cannot be read
 	unreadable *tracking.Waiting // why Policy cannot be read
 	fields     map[string]json.RawMessage
 	rev        tracking.Revision
 }
+
+// settings returns the policy, with the settings of earlier modes that its mode does not use.
+func (s *sharedState) settings() api.FeedPolicy { return rollout.WithUnused(s.policy, s.Settings) }
 
 // A job is a download that is assigned to one member, with the options for staging the archive.
 type job struct {

@@ -32,6 +32,10 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 		Waiting:  next.why,
 		Download: s.downloadStatus(),
 	}
+	if settings := s.shared.settings(); settings != s.shared.policy {
+		status.Settings = &settings
+	}
+
 	// If nothing here prevents the next step, show what has blocked the leader's last attempt at it.
 	if leader := s.leaderFeed(); next.why == nil && leader != nil && next.blockedOn(leader) {
 		status.Waiting = leader.Obstacle

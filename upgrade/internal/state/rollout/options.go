@@ -42,21 +42,10 @@ const (
 	Restart
 )
 
-// A Restriction describes how the value of a flag limits a run. The zero value is a flag that restricts nothing.
-type Restriction int
-
-// The kinds of restriction.
-const (
-	Exact   Restriction = iota + 1 // any other value may allow more
-	Ceiling                        // a higher value allows more
-	Floor                          // a lower value allows more
-)
-
 // An Option declares one field of Options for the command line and the HTTP API.
 type Option struct {
 	Flag, Usage string
 	Param, Key  string // query parameter and top-level JSON key
-	Restricts   Restriction
 
 	Commands    Scope // commands that have the flag
 	Echo        Scope // suggested commands to which the flag is copied
@@ -105,7 +94,7 @@ func (o *Options) Table() []Option {
 	// The lines of an entry are: flag and field, help text, commands, query parameter, JSON key.
 	return []Option{
 		{
-			Flag: "bake-time", Span: &o.BakeTime, Restricts: Floor,
+			Flag: "bake-time", Span: &o.BakeTime,
 			Usage:    "monitor the new version for this long; roll back if it keeps crashing or stays unhealthy",
 			Commands: Plan | upgrades | Auto, Echo: Plan | upgrades,
 			Param: "bake-time", Query: Check | Plan,
@@ -152,19 +141,19 @@ func (o *Options) Table() []Option {
 		},
 
 		inRollout(Option{
-			Flag: "waves", Text: &o.Rollout.Waves, Restricts: Ceiling,
+			Flag: "waves", Text: &o.Rollout.Waves,
 			Usage: "wave sizes, such as 1,5%,25%; the first wave is the canary, the last size repeats",
 		}),
 		inRollout(Option{
-			Flag: "by-zone", Bool: &o.Rollout.ByZone, Restricts: Floor,
+			Flag: "by-zone", Bool: &o.Rollout.ByZone,
 			Usage: "finish each zone before starting the next",
 		}),
 		inRollout(Option{
-			Flag: "max-down", Text: &o.Rollout.MaxDown, Restricts: Ceiling,
+			Flag: "max-down", Text: &o.Rollout.MaxDown,
 			Usage: "maximum number of members unavailable at once, for any reason: N or N%",
 		}),
 		inRollout(Option{
-			Flag: "max-failures", Count: &o.Rollout.MaxFailures, Restricts: Ceiling,
+			Flag: "max-failures", Count: &o.Rollout.MaxFailures,
 			Usage: "tolerate `N` failed members; a failed canary always aborts",
 		}),
 		fetchByWave,

@@ -114,7 +114,7 @@ func changeFeed(ctx context.Context, s *Session, change func(*publish.Folder) (*
 	if err != nil {
 		return err
 	}
-	if err := folder.Save(); err != nil {
+	if err := saveFeed(ctx, s, folder); err != nil {
 		return err
 	}
 

@@ -36,8 +36,8 @@ bin/<os>/<arch>/<name>, is that bin directory, or is GoReleaser's dist, which
 provides the version. FILES follow the same layout, or are NAME=FILE with NAME
 as the archive path.
 
-Secret keys, earlier archives, and version control, desktop and editor files are
-excluded and listed. NAME=FILE accepts any file except a signing key.
+Of a DIR, only the binaries and scripts under bin are packed. The rest is listed,
+and is packed only if you name it. NAME=FILE accepts anything but a signing key.
 
 A binary that runs on this machine is probed for its version, because servers
 reject a binary whose version differs from the archive's.`)
@@ -252,7 +252,7 @@ func packConfig(s *Session, args []string, short bool) (*archive.PackConfig, str
 func collectPackFiles(s *Session, config *archive.PackConfig, args []string, out string) ([]publish.LeftOut, error) {
 	// Collect the files. GoReleaser's dist directory also provides the product and version.
 	manifest := &config.Manifest
-	collected := packer{out: out, servers: s.serverNames(manifest.Product)}
+	collected := newPacker(s, manifest.Product)
 	argErr := collected.addAll(args)
 	config.Files = collected.files
 	manifest.Product = cmp.Or(manifest.Product, collected.dist.Project)

@@ -7,7 +7,6 @@ import (
 	"io"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/internal/secret"
 )
@@ -41,11 +40,6 @@ func isRelease(start []byte) bool {
 func holdsSigningKey(text []byte) bool {
 	return len(secret.SigningKeys(string(plain(text)))) > 0
 }
-
-// privateKey begins a private key of TLS, SSH or OpenPGP.
-var privateKey = lazy.Regexp(`(?m)^-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?-----`)
-
-func holdsPrivateKey(text []byte) bool { return privateKey().Match(plain(text)) }
 
 // plain converts a file's contents to UTF-8, so that they can be searched for secret keys. It returns nil for binary
 // data.

@@ -1,8 +1,8 @@
 package release
 
 import (
+	"bytes"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/litter"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 )
 
@@ -20,7 +19,21 @@ func (p *packer) exclude(name, why string) {
 	p.left = append(p.left, publish.LeftOut{Name: filepath.ToSlash(name), Why: why})
 }
 
-// A packedDir is a directory with the excluded files filtered out.
+// forgetPackedExclusions removes from the excluded files those that another argument has named.
+func (p *packer) forgetPackedExclusions() {
+	p.left = slices.DeleteFunc(p.left, func(left publish.LeftOut) bool { return hasFile(p.files, left.Name) })
+}
+
+// hasFile reports whether one of files is read from the local file name.
+func hasFile(files []archive.PackFile, name string) bool {
+	wanted, _ := os.Stat(name) // SameFile is false for a missing file
+	return slices.ContainsFunc(files, func(f archive.PackFile) bool {
+		packed, _ := os.Stat(f.Path)
+		return os.SameFile(wanted, packed)
+	})
+}
+
+// A packedDir is a directory that shows only its binaries. Anything else in it may be a secret.
 type packedDir struct {
 	fs.FS
 	root   string
@@ -28,8 +41,7 @@ type packedDir struct {
 	p      *packer
 }
 
-// ReadDir lists dir without the files that must not be packed into a release, such as secret keys and editor backups.
-// It records each omission for the command's output.
+// ReadDir lists dir without the files that are not packed. It records each omission for the command's output.
 func (d *packedDir) ReadDir(dir string) ([]fs.DirEntry, error) {
 	entries, err := fs.ReadDir(d.FS, dir)
 	if err != nil {
@@ -55,79 +67,87 @@ func (d *packedDir) ReadDir(dir string) ([]fs.DirEntry, error) {
 // exclusionReason returns the reason to exclude entry, whose path in d is name, or "" to include it.
 func (d *packedDir) exclusionReason(name string, entry fs.DirEntry) (string, error) {
 	packedName := path.Join(d.prefix, name)
-	if packedName == archive.ManifestName || packedName == archive.SumsName {
-		return "regenerated from the packed files and the flags", nil
-	}
-	if why := junkReason(entry.Name()); why != "" {
-		return why, nil
-	}
-
-	// Only a regular file has contents to examine.
-	info, err := entry.Info()
-	if err != nil || !info.Mode().IsRegular() {
+	switch {
+	case packedName != "bin" && !strings.HasPrefix(packedName, "bin/"):
+		return "not in bin", nil
+	case isLeftover(entry.Name()):
+		return leftover, nil
+	case !entry.Type().IsRegular(): // a directory is searched, and archive.FilesIn refuses anything else
 		return "", nil
 	}
-	return d.p.exclusionReason(packedName, info, func() (io.ReadCloser, error) { return d.Open(name) })
+
+	start, err := startOfFile(filepath.Join(d.root, name))
+	if err != nil {
+		return "", err
+	}
+	if holdsSigningKey(start) {
+		return signingKey, nil
+	}
+
+	// A damaged server binary must be refused by name, and not go missing.
+	_, base, inLayout := platformIn(packedName)
+	isServer := inLayout && slices.Contains(d.p.servers, strings.TrimSuffix(base, ".exe"))
+	if !isServer && !isProgram(start) {
+		return "not a binary; name it to pack it", nil
+	}
+	return "", nil
 }
 
-// exclusionReason returns the reason to exclude a regular file, or "" to include it.
-func (p *packer) exclusionReason(name string, info fs.FileInfo, open func() (io.ReadCloser, error)) (string, error) {
-	if why := junkReason(path.Base(name)); why != "" {
-		return why, nil
-	}
-	if output, err := os.Stat(p.out); err == nil && os.SameFile(output, info) {
-		return "the output archive", nil
-	}
+// Reasons for which even a file that is an argument is excluded, since a shell pattern may have selected it.
+const (
+	leftover   = "hidden, or left by an editor"
+	signingKey = "a secret key that signs releases"
+)
 
-	r, err := open()
-	if err != nil {
-		return "", fmt.Errorf("pack: %w", err)
-	}
-	defer r.Close()
-
-	start, err := startOf(r)
+// exclusionReason returns the reason to exclude a file that is an argument, or "" to include it.
+func exclusionReason(file string) (string, error) {
+	start, err := startOfFile(file)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("pack: read %s: %w", name, err)
+		return "", err
+	case isLeftover(filepath.Base(file)):
+		return leftover, nil
 	case holdsSigningKey(start):
-		return "a secret key that signs releases", nil
-	case !strings.HasPrefix(name, "bin/") && holdsPrivateKey(start):
-		// This is a key for TLS, SSH or OpenPGP. Files under bin/ are the release's programs, and are exempt.
-		return "a private key", nil
+		return signingKey, nil
 	case isRelease(start):
 		return "an archive that pack made", nil
 	}
 	return "", nil
 }
 
-// junkReason returns why a file with this name is excluded, if version control, a desktop or an editor created it.
-// Otherwise it returns "".
-func junkReason(name string) string {
-	switch {
-	case slices.Contains([]string{".git", ".hg", ".svn", ".bzr", ".jj"}, strings.ToLower(name)):
-		return "version control"
-	case litter.Desktop(name):
-		return "left by a desktop"
-	case isEditorFile(name):
-		return "left by an editor"
-	}
-	return ""
+// isLeftover reports whether name is that of a hidden file, or of an editor's backup.
+func isLeftover(name string) bool {
+	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "#") || strings.HasSuffix(name, "~")
 }
 
-// isEditorFile reports whether name is that of an editor's settings, or of its backup, lock or swap file.
-func isEditorFile(name string) bool {
-	lower := strings.ToLower(name)
-	switch {
-	case lower == ".idea", lower == ".vscode":
-		return true
-	case strings.HasSuffix(name, "~"): // a backup
-		return true
-	case strings.HasPrefix(name, ".#"), strings.HasPrefix(name, ".~lock."): // a lock
-		return true
-	case len(name) > 2 && strings.HasPrefix(name, "#") && strings.HasSuffix(name, "#"): // an automatic save
-		return true
-	case strings.HasSuffix(name, ".swp"), strings.HasSuffix(name, ".swo"):
-		return strings.HasPrefix(name, ".")
+// isProgram reports whether start begins an executable or library for any platform, or a script.
+func isProgram(start []byte) bool {
+	const (
+		elf       = "\x7fELF"
+		machO64   = "\xcf\xfa\xed\xfe"
+		machO32   = "\xce\xfa\xed\xfe"
+		universal = "\xca\xfe\xba\xbe"
+		pe        = "MZ"
+		script    = "#!"
+	)
+	begins := func(magic string) bool { return bytes.HasPrefix(start, []byte(magic)) }
+
+	// The mark of Windows is only two letters, with which a password may begin too.
+	isWindows := begins(pe) && bytes.Contains(start, []byte("PE\x00\x00"))
+	return isWindows || slices.ContainsFunc([]string{elf, machO64, machO32, universal, script}, begins)
+}
+
+// startOfFile reads enough of a local file to detect its type.
+func startOfFile(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, fmt.Errorf("pack: %w", err)
 	}
-	return false
+	defer f.Close()
+
+	start, err := startOf(f)
+	if err != nil {
+		return nil, fmt.Errorf("pack: read %s: %w", name, err)
+	}
+	return start, nil
 }

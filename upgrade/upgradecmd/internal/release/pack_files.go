@@ -3,7 +3,6 @@ package release
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -16,13 +15,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
+// newPacker returns a packer for a release of product.
+func newPacker(s *Session, product string) *packer {
+	return &packer{servers: s.serverNames(product), password: cli.FlagText(s.Cmd, "password-file")}
+}
+
 // A packer collects the files of an archive.
 type packer struct {
-	out     string   // the archive to write
-	servers []string // names of the server binary
-	files   []archive.PackFile
-	left    []publish.LeftOut
-	dist    publish.Dist // set if an argument is GoReleaser's dist directory
+	password string   // the file with the password of the signing key, or ""
+	servers  []string // names of the server binary
+	files    []archive.PackFile
+	left     []publish.LeftOut
+	dist     publish.Dist // set if an argument is GoReleaser's dist directory
 }
 
 // addAll adds the files that args select, and stops at the first error.
@@ -31,6 +35,12 @@ func (p *packer) addAll(args []string) error {
 		if err := p.add(arg); err != nil {
 			return err
 		}
+	}
+	p.forgetPackedExclusions()
+
+	if hasFile(p.files, p.password) {
+		return cli.Usagef("%s is the password of the signing key\nDo not pack it: the archive may become public.",
+			term.Clean(p.password))
 	}
 	return nil
 }
@@ -73,7 +83,7 @@ func (p *packer) addFile(arg, full string, info fs.FileInfo) error {
 	}
 	name := slashed[binAt+1:]
 
-	why, err := p.exclusionReason(name, info, func() (io.ReadCloser, error) { return os.Open(arg) })
+	why, err := exclusionReason(arg)
 	if err != nil {
 		return err
 	}
@@ -98,14 +108,9 @@ func notUnderBinError(arg string) error {
 
 // addAs adds a file under an explicit name. It rejects only release signing keys.
 func (p *packer) addAs(name, file string) error {
-	f, err := os.Open(file)
+	start, err := startOfFile(file)
 	if err != nil {
-		return fmt.Errorf("pack: %w", err)
-	}
-	defer f.Close()
-	start, err := startOf(f)
-	if err != nil {
-		return fmt.Errorf("pack: read %s: %w", file, err)
+		return err
 	}
 	if holdsSigningKey(start) {
 		return cli.Usagef("%s is a secret key that signs releases\n"+
@@ -126,7 +131,7 @@ func (p *packer) addDist(dir string) (err error) {
 	return nil
 }
 
-// addDir adds the files in the directory arg, whose absolute path is full, except the excluded ones.
+// addDir adds the binaries in the directory arg, whose absolute path is full.
 func (p *packer) addDir(arg, full string) error {
 	// If arg is the bin directory itself, the names in the archive still begin with bin.
 	inside, err := os.Stat(filepath.Join(arg, "bin"))

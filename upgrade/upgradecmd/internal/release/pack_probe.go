@@ -21,7 +21,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -43,9 +42,7 @@ type probe struct {
 func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files []archive.PackFile) (*probe, error) {
 	t := &probe{manifest: m, names: s.serverNames(m.Product)}
 	s.Progress("probing the binary")
-	err := t.checkBinaries(ctx, files)
-	t.notes = append(t.notes, unusedNotes(filekind.Of(namesOf(files), t.names))...)
-	return t, err
+	return t, t.checkBinaries(ctx, files)
 }
 
 // platformIn splits the archive path of a binary into platform and file name.

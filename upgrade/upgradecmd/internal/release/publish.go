@@ -1,7 +1,6 @@
 package release
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -25,9 +24,9 @@ func (t Config) publish() *cobra.Command {
 		`Write signed archives (one per platform and one for all) and then the signed
 feed PRODUCT.feed to FOLDER, which any static host can serve. DIR is as for
 "pack". A signed ARCHIVE is published unchanged. Publishing again has no effect.
-Read the warnings before you upload: they name a key, platform or variant that
-the previous release had and this one lacks, or a new signing key that the
-binary lacks. A compressed binary cannot be examined, and gets only a note.
+A release that may strand servers needs confirmation: one that they would
+reject, that lacks a key, platform or variant of the previous release, or whose
+binary lacks a new signing key. A compressed binary cannot be examined.
 
 --new creates the feed, with counters derived from versions unless --counter is
 set. If servers have installed manually numbered archives, set --highest-counter
@@ -126,9 +125,24 @@ func signingConfig(ctx context.Context, s *Session) (c publish.Config, err error
 		}
 	}
 
+	c.Confirm = func(hazards []string) error { return s.Confirm(ctx, hazards) }
+
 	s.OnInterrupt("The feed is unchanged.")
 	c.Keys, err = readKeys(ctx, s, cli.FlagList(s.Cmd, "key"))
 	return c, err
+}
+
+// saveFeed writes the feed of folder, unless the author declines a hazard or has interrupted the command.
+func saveFeed(ctx context.Context, s *Session, folder *publish.Folder) error {
+	if err := folder.Confirm(); err != nil {
+		return err
+	}
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+
+	s.OnInterrupt("The feed may have been written. Repeat the command.")
+	return folder.Save()
 }
 
 // A feedResult is the JSON output of a command that writes a feed.
@@ -206,15 +220,15 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 	}
 
 	s.Progress("packing and signing")
+	candidate.Faults = result.Warnings
+	result.Warnings = nil // the folder reports them
 	published, changed, err := folder.Add(ctx, candidate)
 	if err != nil {
 		return refusePack(err)
 	}
 	if changed { // the release is new, or its notes or URLs have changed
-		// Save is called even after an interrupt, but the interrupt is then the error to report.
-		saveErr := cmp.Or(context.Cause(ctx), folder.Save())
-		if saveErr != nil {
-			return refusePack(saveErr)
+		if err := saveFeed(ctx, s, folder); err != nil {
+			return refusePack(err)
 		}
 	}
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -63,12 +62,7 @@ func draft(ctx context.Context, s *Session, args []string) (d publish.Draft, r f
 
 // isPacked reports whether the file is an archive that pack has made.
 func isPacked(name string) bool {
-	f, err := os.Open(name)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	start, err := startOf(f)
+	start, err := startOfFile(name)
 	return err == nil && isRelease(start)
 }
 
@@ -147,7 +141,7 @@ func layOut(s *Session, d *publish.Draft, r *feedResult, names []string) filekin
 // draftFiles fills in d, the release to publish, from the files and directories in args. It checks the binaries, and
 // adds notes and warnings to the command's output r.
 func draftFiles(ctx context.Context, s *Session, d *publish.Draft, r *feedResult, args []string) error {
-	collected := packer{servers: s.serverNames(d.Manifest.Product)}
+	collected := newPacker(s, d.Manifest.Product)
 	if err := collected.addAll(args); err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ type Session struct {
 	OnInterrupt func(lines ...string)                   // sets the message for Ctrl-C and --timeout
 	Result      func(object any, lines func() []string) // prints object as JSON, or lines as text
 	AskSecret   func(ctx context.Context, prompt string) (string, error)
+	Confirm     func(ctx context.Context, hazards []string) error // asks before a feed may strand servers
 	Open        func(ctx context.Context, name string, admit func(size int64) error) (*Archive, error)
 }
 

@@ -18,7 +18,7 @@ func namesOf(files []archive.PackFile) (names []string) {
 	return names
 }
 
-// unusedNotes returns a note about the files that are signed and downloaded, but never installed.
+// unusedNotes returns a note about the files of a finished archive that are downloaded, but never installed.
 func unusedNotes(l filekind.Layout) []string {
 	if len(l.Unused) == 0 {
 		return nil
