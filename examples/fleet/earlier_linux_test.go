@@ -76,7 +76,7 @@ func TestEarlierLeadsARollback(t *testing.T) {
 			return
 		}
 		wantContains(t, plan, "only to a binary that it keeps")
-		late.do("rollback")
+		late.do("rollback", "--watch=false")
 		s := leader.ends("finished")
 		f.settled(v1, late)
 		out, code := late.try("status", "--watch")

@@ -320,6 +320,9 @@ func (n *runbookCluster) end() {
 	os.RemoveAll(n.dir)
 }
 
+// pollStatus shows the status without its exit code, which changes while a problem comes and goes.
+const pollStatus = "./raftkvd upgrade status || true"
+
 func (n *runbookCluster) dies() {
 	n.archive(1, faults.ExitsAtOnce)
 	out := n.types("m1", n.blocks("Upgrade")[0], upgradecmd.CodeFailed)
@@ -327,7 +330,7 @@ func (n *runbookCluster) dies() {
 		n.Errorf("it does not say why:\n%s", out)
 	}
 	n.until("the member that has failed tells its output", func() bool {
-		out = n.atTerminal("m1", "./raftkvd upgrade status", 0)
+		out = n.atTerminal("m1", pollStatus, 0)
 		return strings.Contains(out, "  output of") && strings.Contains(out, "Serving  3 of 3")
 	})
 	_, failed, _ := strings.Cut(out, "✗ failed: ")
@@ -357,7 +360,7 @@ func (n *runbookCluster) hangs() {
 	other, screen := map[bool]string{false: "m1", true: "m2"}[hung == "m1"], ""
 	n.until("the status says how to go back", func() bool {
 		time.Sleep(time.Second) // detection takes 15 s, and each poll starts a process
-		screen = n.atTerminal(other, "./raftkvd upgrade status", 0)
+		screen = n.atTerminal(other, pollStatus, 0)
 		return strings.Contains(screen, "put-back") && strings.Contains(screen, "WAITING")
 	})
 	n.shows("hangs", asM2(hung, screen), 3, "! m2", "Serving")
@@ -371,7 +374,7 @@ func (n *runbookCluster) hangs() {
 	n.shows("put-back", asM2(hung, n.atTerminal(".", advice, 0)), 3, "This kills", "✓ put back") // as pasted, in another directory
 	n.up(3)
 	n.until("the upgrade has ended", func() bool {
-		return strings.Contains(n.types("m1", "./raftkvd upgrade status", 0), "was ended at the machine by")
+		return strings.Contains(n.types("m1", pollStatus, 0), "was ended at the machine by")
 	})
 	n.types("m1", "./raftkvd upgrade unstage", 0)
 }
@@ -404,7 +407,7 @@ func (n *runbookCluster) expires() {
 	n.stop("m3")
 	n.start("m3", "")
 	n.until("it says so", func() bool {
-		return strings.Contains(n.types("m1", "./raftkvd upgrade status", 0), "its certificate expired on")
+		return strings.Contains(n.types("m1", pollStatus, 0), "its certificate expired on")
 	})
 	n.shows("certificate", n.atTerminal("m1", "./raftkvd upgrade check", upgradecmd.CodeRefused), 0, "m3  member-certificate", "  seen ")
 	n.types(".", strings.Join(n.blocks("A certificate has expired"), ""), 0)
@@ -494,7 +497,7 @@ func (n *runbookCluster) dead() {
 	n.start("m3", "")
 	n.up(3)
 	n.until("the status warns of m3", func() bool {
-		out = n.types("m1", "./raftkvd upgrade status", 0)
+		out = n.types("m1", pollStatus, 0)
 		return strings.Contains(out, "warning m3 runs")
 	})
 	n.shows("drift", out, 6, "warning m3 runs", "warning m3 runs")
@@ -507,7 +510,7 @@ func (n *runbookCluster) dead() {
 	n.start("m3", "")
 	n.up(3)
 	n.until("m3 has said what it keeps", func() bool {
-		return strings.Contains(n.types("m1", "./raftkvd upgrade status", 0), "can_go_back=false")
+		return strings.Contains(n.types("m1", pollStatus, 0), "can_go_back=false")
 	})
 	n.shows("no-previous", n.atTerminal("m1", "./raftkvd upgrade rollback", upgradecmd.CodeRefused), 6, "✗", "✗")
 	n.stop("m3")

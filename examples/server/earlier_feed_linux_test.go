@@ -65,6 +65,6 @@ func testEarlierFeed(t *testing.T, commit string) {
 	e.runCommand(e.now, "auto", "install", "--only", "minor", "--min-age", "24h")
 	publish(e.now, "1.2.0")
 	e.until("1.2.0 is offered", func() bool { return e.status().Feed.Latest == "1.2.0" })
-	switchVersion(statusSummary{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
+	switchVersion(statusSummary{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes", "--watch=false")
 	wantContains(t, string(e.runCommand(e.old, "available")), "1.2.0")
 }

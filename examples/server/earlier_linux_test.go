@@ -59,10 +59,10 @@ func testEarlier(t *testing.T, commit string) {
 			e.upload("system/upgrade/stage", packed(t, "1.1.0", 2, e.key, nil)).ok(t, http.StatusCreated)
 			e.switchVersion(e.now, statusSummary{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
 			e.featuresAreOwn(true)
-			e.switchVersion(e.old, statusSummary{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
+			e.switchVersion(e.old, statusSummary{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes", "--watch=false")
 			e.featuresAreOwn(!committest.Before(commit, committest.Third))
 			e.runCommand(e.old, "unstage", "--yes") // otherwise the next rollback would refer to the same run
-			forward := []string{"rollback", "--yes"}
+			forward := []string{"rollback", "--yes", "--watch=false"}
 			if !committest.Before(commit, committest.Third) {
 				forward = append(forward, "--to", "1.1.0") // a version that was rolled back must be named
 			}

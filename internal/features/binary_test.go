@@ -115,3 +115,23 @@ func TestTableDoesNotMarkItsOwnBinaryForProbes(t *testing.T) {
 		t.Errorf("got %v, %v; want false", got, err)
 	}
 }
+
+// Every binary with this library would otherwise count as a plain Go binary, even after obfuscation.
+func TestBuildSettingsMarkerIsNoConstant(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	content, err := os.ReadFile(self)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// The build settings are followed by further ones, and a constant is not.
+	marker, _ := markerOf(BuildSettings)
+	all := strings.Count(string(content), marker.text)
+	inSettings := strings.Count(string(content), marker.text+"build\t")
+	if all != inSettings {
+		t.Errorf("the marker occurs %d times, but only %d times in the build settings", all, inSettings)
+	}
+}

@@ -22,7 +22,7 @@ func drainUntilReboot(d *drill) {
 func drainScenes() []adviceScene {
 	return []adviceScene{
 		{reason: reasons.Staggering, code: CodeWaiting, advice: "status --watch; cancel",
-			enter: func(d *drill) { d.exits(CodeOK, "restart --stagger 1m") }},
+			enter: func(d *drill) { d.exits(CodeOK, "restart --stagger 1m --watch=false") }},
 		{reason: reasons.Drained, code: CodeWaiting, advice: "manual; status --watch",
 			enter: drainUntilReboot, verify: (*drill).fix},
 		{reason: reasons.Drained, name: "rebooting", code: CodeWaiting, advice: "status --watch",

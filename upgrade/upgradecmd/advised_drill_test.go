@@ -167,10 +167,16 @@ func (d *drill) exits(code int, line string, more ...string) *running {
 	return r
 }
 
-// document returns the output of the status command.
+// document returns the output of the status command, which must fail exactly if that is critical or stale.
 func (d *drill) document() (doc situation.Document) {
 	d.Helper()
-	d.must(json.Unmarshal([]byte(d.exits(CodeOK, "status -o json").out.String()), &doc))
+	r := d.try("status -o json")
+	d.must(json.Unmarshal([]byte(r.out.String()), &doc))
+
+	fails := doc.Stale || doc.Situation.Severity == situation.Critical
+	if fails == (r.code == CodeOK) || r.code >= CodeStaged && r.code <= CodeWaiting {
+		d.Fatalf("exit code %d for the severity %s:\n%s", r.code, doc.Situation.Severity, r.text())
+	}
 	return doc
 }
 

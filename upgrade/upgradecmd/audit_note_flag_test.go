@@ -18,7 +18,7 @@ func TestReasonIsSent(t *testing.T) {
 	makeArchive(t)
 	for _, c := range []struct{ script, args, verb string }{
 		{"alone", "./provd-4.12.0.zip", "run"}, {"alone", "stage ./provd-4.12.0.zip", "stage"}, {"alone-staged", "start", "run"},
-		{"cluster-retry", "retry", "retry"}, {"cluster-finished", "rollback --yes", "rollback"},
+		{"cluster-retry", "retry --watch=false", "retry"}, {"cluster-finished", "rollback --yes --watch=false", "rollback"},
 		{"cluster-working", "cancel --yes", "unstage"}, {"cluster-working", "unstage --yes", "unstage"},
 	} {
 		s := setup{script: c.script, change: current, env: map[string]string{"SUDO_USER": "jane"},

@@ -241,13 +241,12 @@ func m2Unhealthy(s *script) {
 
 // olderArchive scripts an archive that is older than the running version.
 func olderArchive(s *script) {
-	if s.Check != nil {
-		s.Check.Checks = append(s.Check.Checks, upgrade.Check{ID: "archive-older", Member: "m1",
-			Severity: upgrade.Warning, Result: upgrade.Fail,
-			Title: "4.12.0 is older than 4.13.0, which runs.",
-			Why:   "an older binary may not read the data of a newer one",
-			Fix:   upgrade.Fix{Text: "continue only if you intend to downgrade"}})
-	}
+	s.Check.Ready = false
+	s.Check.Checks = append(s.Check.Checks, upgrade.Check{ID: "archive-older", Member: "m1",
+		Severity: upgrade.Blocker, Skippable: true, Result: upgrade.Fail,
+		Title: "4.12.0 is older than 4.13.0, which is running.",
+		Why:   "an older binary may not read the data of a newer one",
+		Fix:   upgrade.Fix{Text: "use a newer release, or add --skip-check archive-older if you intend to downgrade"}})
 	s.Begin.Members["m1"]["version"] = "4.13.0"
 }
 

@@ -64,7 +64,7 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		{"status after a put-back", "status", hotfixFailed, true, CodeOK, "provd upgrade rollback # roll back to 4.11.2", ""},
 		{"the same in a pipe", "status", hotfixFailed, false, CodeOK, "back_to=4.11.2", ""},
 		{"a run from a backup", "status", func(s *script) { hotfixFailed(s); s.Begin.Run["reason"] = "RecordRestored" },
-			true, CodeOK, "Next: verify the version of each member Then: provd upgrade unstage # dismiss this run", ""},
+			true, CodeFailed, "Next: verify the version of each member Then: provd upgrade unstage # dismiss this run", ""},
 		{"its question", "rollback", hotfixFailed, true, CodeOK, "rolls m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
 		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixFailed(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" },
 			false, CodeOK, "nothing to roll back To roll back to 4.11.2: provd upgrade rollback", "now=1"},

@@ -18,8 +18,8 @@ const retryFlag = "retry-rolled-back"
 func (t *tree) auto() *cobra.Command {
 	cmd := leaf("auto [off|notify|download|install]", "Show or set the automatic update policy",
 		`Show or change the cluster's update policy. Omitted flags keep their values,
-even across a mode that does not use them. To remove one, give it the value
-"default", as in --window default, or turn it off, as in --by-zone=false.
+even across a mode that does not use them. To remove a setting, give its flag
+the value "default", or add =false to a switch.
 
   off       read the feed only on request, and stop any download
   notify    report new releases in status, metrics and the webhook (default)
@@ -36,7 +36,7 @@ The default bake time is the server's, or 1h. "status" explains delays.`)
 	f.String("min-age", "", "delay after a release is first seen, such as 3d or 0 (default for install: 24h)")
 	f.String("only", "", "largest version change: patch, minor or major (default: minor; patch before 1.0)")
 	f.String("channel", "", "channel to follow in addition to stable, such as beta")
-	f.String("wariness", "", "position in a phased rollout, from 0 (first) to 1 (last) (default: varies by release)")
+	f.String("wariness", "", "`position` in a phased rollout, from 0 (first) to 1 (last) (default: varies by release)")
 	f.Bool(retryFlag, false, "with install: retry a release twice, a day apart, after any automatic rollback")
 	_ = cmd.RegisterFlagCompletionFunc("only", cli.Fixed("patch", "minor", "major"))
 	cmd.ValidArgsFunction = cli.Fixed(api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall)

@@ -22,7 +22,7 @@ The exit code is 0 unless the severity is critical, which gives a code below,
 or the status is stale, which gives 7. It is stale without a quorum or a fleet's
 database. With --watch, wait until the run ends, and report its outcome.
 
---exit-code reports every state:
+With --exit-code, every state has a code:
    0  ok           idle or finished, and nothing is critical
    4, 9            the run failed, or was cancelled
    5  needs-hands  a member is down, or has another critical problem
@@ -41,7 +41,7 @@ and end the report of a rollback, run "unstage".`)
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	cmd.Flags().Bool("exit-code", false, "report the state in the exit code")
 	cmd.Flags().Bool("strict", false, "like --exit-code, but also exit 27 after an automatic rollback")
-	cmd.Flags().Bool("fresh", false, "")
+	cmd.Flags().Bool("fresh", false, "exit 7 if the status is stale")
 	_ = cmd.Flags().MarkHidden("fresh") // a stale status fails anyway, but scripts still pass the flag
 	cmd.Flags().String("member", "", "show this member only")
 	addAll(cmd)

@@ -86,7 +86,7 @@ func TestCompletion(t *testing.T) {
 		"upgrade status -o ":     "text json",
 		"upgrade pack --format ": "zip tar.gz",
 		"upgrade status --": "--ca-file --endpoint --no-color --output --progress --timeout --token-file --yes " +
-			"--all --exit-code --fresh --member --strict --watch",
+			"--all --exit-code --member --strict --watch",
 		"upgrade start ":              "",
 		"upgrade unstage ":            "",
 		"upgrade check ./":            "zip tgz tar.gz",

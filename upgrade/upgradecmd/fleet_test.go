@@ -100,7 +100,7 @@ func TestSchemaUnchangedIsConfirmed(t *testing.T) {
 		}
 		f.Kill("m2")
 		f.Rest(20 * time.Second)
-		if out := o.expect(0, "status", "cancel --schema-unchanged 1.1.0"); strings.Contains(out, "upgrade put-back") {
+		if out := o.expect(CodeUnavailable, "status", "cancel --schema-unchanged 1.1.0"); strings.Contains(out, "upgrade put-back") {
 			t.Errorf("it advises what would be refused: %s", out)
 		}
 		o.expect(CodeUsage, "cancel --schema-unchanged 1.1.0", "(m2) may still be migrating", "--yes")

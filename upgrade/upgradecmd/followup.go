@@ -139,13 +139,13 @@ func (s *session) joinExistingRun(ctx context.Context, c client, before api.Stat
 }
 
 // verdictOnFinishedRollback waits for any pending verdict on the finished rollback in status, and returns an error if
-// it has left members behind, or there is an alarm.
+// there is an alarm.
 func (w *watch) verdictOnFinishedRollback(ctx context.Context, status api.Status) error {
 	now, err := w.awaitVerdict(ctx, status)
 	if err != nil {
 		return err
 	}
-	return resultError(&now)
+	return alarmError(&now)
 }
 
 // reportExcluded prints that the run no longer waits for the excluded members, if the status confirms it.

@@ -23,7 +23,7 @@ Exit codes of all commands:
     7  unknown      no server was reachable; the upgrade may continue
     8  timeout      --timeout expired; the upgrade continues
     9  cancelled    the watched upgrade was cancelled
-   27  alarm        the release is not healthy, or an alarm holds the rollback
+   27  alarm        an unhealthy release, a held rollback, or jobs that were cut
   130  signal       interrupted by Ctrl-C; the upgrade continues
   143  signal       stopped by SIGTERM; the upgrade continues`
 

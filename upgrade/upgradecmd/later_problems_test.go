@@ -12,8 +12,8 @@ func TestGoldenProblemsAfterARun(t *testing.T) {
 		s    setup
 		code int
 	}{
-		{"problems-status", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: status}, CodeOK},
-		{"problems-status-plain", setup{script: "cluster-finished", change: hasLaterProblems, args: status}, CodeOK},
+		{"problems-status", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: status}, CodeNeedsHands},
+		{"problems-status-plain", setup{script: "cluster-finished", change: hasLaterProblems, args: status}, CodeNeedsHands},
 		{"problems-status-none", setup{script: "cluster-finished", width: 80, args: status,
 			change: func(s *script) { isGone(s); m2Replaced(s) }}, CodeOK},
 		{"problems-end", setup{script: "cluster-working", width: 80, change: endsWithProblems, args: watch}, CodeOK},
@@ -21,7 +21,7 @@ func TestGoldenProblemsAfterARun(t *testing.T) {
 		{"problems-other-version", setup{script: "cluster-finished", width: 80, change: m2Back, args: status}, CodeOK},
 		{"problems-commit", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: commit, stdin: "n\n"}, CodeRefused},
 		{"problems-committed", setup{script: "cluster-finished", change: hasLaterProblems, args: append(commit, "--yes")}, CodeOK},
-		{"problems-alone", setup{script: "alone-finished", single: true, width: 80, change: standaloneGone, args: status}, CodeOK},
+		{"problems-alone", setup{script: "alone-finished", single: true, width: 80, change: standaloneGone, args: status}, CodeNeedsHands},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := run(t, c.s)

@@ -48,6 +48,7 @@ func TestPackShortForm(t *testing.T) {
 		"cross":     crossCompiled("linux"),
 		"freebsd":   crossCompiled("freebsd"),
 		"solaris":   crossCompiled("solaris"),
+		"garbled":   s390x + "LEADERLAST_PROBE\nbuild\t-compiler=next constant",
 		"bsd-c":     s390x[:7] + "\x09" + s390x[8:],
 		"mac":       "\xcf\xfa\xed\xfe\x0c\x00\x00\x01\x00\x00\x00\x00\x02\x00\x00\x00",
 
@@ -75,6 +76,7 @@ func TestPackShortForm(t *testing.T) {
 		{"--out a.zip fips", CodeOK, native + "/fips/provd "},
 		{"kvd", CodeOK, native + "/kvd |kvd-v1.0.0.zip"},
 		{"--version 1.0.0 freebsd mac", CodeOK, "bin/freebsd/s390x/provd |bin/darwin/arm64/provd "},
+		{"--version 1.0.0 garbled", CodeOK, "bin/linux/s390x/provd "},
 		{"--product provd kvd", CodeUsage, "reports product kvd"},
 		{"--version 4.13.0 a.out", CodeUsage, "reports version 4.12.0"},
 		{"--expires 2020-01-01 a.out", CodeUsage, "in the past"},

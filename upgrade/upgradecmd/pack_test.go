@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"github.com/leaderlast/leaderlast/archive"
 )
@@ -49,68 +48,49 @@ func save(t *testing.T, name, text string) {
 	}
 }
 
-// A directory is packed without secrets and junk files.
+// Of a directory, only the binaries are packed.
 func TestPackLeavesOut(t *testing.T) {
 	buildDir(t)
-	clean, _ := packed(t, packArgs(filepath.Join(t.TempDir(), "a.zip"), ".")...)
+	want, _ := packed(t, packArgs(filepath.Join(t.TempDir(), "a.zip"), ".")...)
 	command(t, CodeOK, "keygen", "--out", "release", "--no-password")
-	key, err := os.ReadFile("release.key")
-	if err != nil {
-		t.Fatal(err)
-	}
-	// These are detected by content, whatever their name or encoding.
-	wide := []byte{0xff, 0xfe}
-	for _, u := range utf16.Encode([]rune(strings.ReplaceAll(string(key), "\n", "\r\n"))) {
-		wide = append(wide, byte(u), byte(u>>8))
-	}
-	save(t, "notes/pasted.txt", "the key:\r\n\r\n  "+strings.Split(string(key), "\n")[1]+" \r\n")
-	save(t, "notes/saved.txt", string(wide))
-	save(t, "bin/linux/amd64/tool", string(key))
-	save(t, "tls/server.pem", "\ufeff-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n-----BEGIN EC PRIVATE KEY-----\nAA==\n")
-	save(t, ".ssh/id", "-----BEGIN OPENSSH PRIVATE KEY-----\n")
-	litter := []string{".DS_Store", "._bin", "__MACOSX/x", "bin/Thumbs.db", "bin/linux/amd64/._provd", "desktop.ini",
-		".git/HEAD", ".idea/x.xml", "bin/linux/amd64/provd~", "bin/.provd.swp", "bin/linux/#provd#"}
-	for _, name := range litter {
-		save(t, name, "x")
-	}
-	if err := os.Symlink("nobody@nowhere.1", ".#provd"); err != nil { // a lock of Emacs
-		t.Fatal(err)
-	}
-	// These only resemble excluded files.
-	kept := []string{".gitignore", "www/desktop.ini.txt", "doc/keys.md", "release.pub"}
-	save(t, kept[0], "x")
-	save(t, kept[1], "x")
-	save(t, kept[2], "A key begins with -----BEGIN PRIVATE KEY-----\n")
 
-	want := slices.Concat(clean, kept)
-	slices.Sort(want)
-	wantLeft := []string{"release.key", "notes/pasted.txt", "notes/saved.txt", "bin/linux/amd64/tool", "tls/server.pem", ".ssh/id", ".#provd"}
-	for _, name := range litter {
-		top, _, _ := strings.Cut(name, "/")
-		if top == "__MACOSX" || top == ".git" || top == ".idea" {
-			name = top
-		}
+	wantLeft := []string{"release.key", "release.pub"}
+	for name, text := range map[string]string{
+		".env":                      "SECRET=1",
+		"deploy.sh":                 "#!/bin/sh\n",
+		"manifest.json":             "{}",
+		"bin/password.txt":          "MZ is how it begins",
+		"bin/linux/amd64/.env":      "SECRET=1",
+		"bin/linux/amd64/prod.yaml": "secret: 1",
+		"bin/linux/amd64/provd~":    s390x,
+		"bin/linux/amd64/tool":      "#!/bin/sh\n" + contentOf(t, "release.key"),
+	} {
+		save(t, name, text)
 		wantLeft = append(wantLeft, name)
 	}
-	for _, out := range []string{"a.zip", "a.zip", "b.tar.gz", "c.zip"} { // the same again, and others beside it
-		taken, left := packed(t, packArgs(out, ".")...)
-		if !slices.Equal(taken, want) {
-			t.Errorf("%s holds %v, want %v", out, taken, want)
-		}
-		slices.Sort(wantLeft)
-		if !slices.Equal(left, wantLeft) {
-			t.Errorf("%s: left out %v, want %v", out, left, wantLeft)
-		}
-		if !slices.Contains(wantLeft, out) {
-			wantLeft = append(wantLeft, out)
-		}
+	slices.Sort(wantLeft)
+
+	taken, left := packed(t, packArgs("a.zip", ".")...)
+	if !slices.Equal(taken, want) || !slices.Equal(left, wantLeft) {
+		t.Errorf("took %v, want %v; left out %v, want %v", taken, want, left, wantLeft)
 	}
-	r := command(t, CodeOK, packArgs("a.zip", ".")...)
-	for _, want := range []string{"left out release.key, a secret key that signs releases", "bin/linux/amd64/provctl"} {
-		if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, want) {
-			t.Errorf("%q is not there:\n%s", want, r.text())
-		}
+
+	const named = "bin/linux/amd64/prod.yaml"
+	taken, left = packed(t, packArgs("b.zip", ".", named)...)
+	if !slices.Contains(taken, named) || slices.Contains(left, named) {
+		t.Errorf("with a named file: took %v, left out %v", taken, left)
 	}
+}
+
+// A shell pattern may select the password, which nothing in the file reveals.
+func TestPackRefusesThePasswordOfItsKey(t *testing.T) {
+	buildDir(t)
+	const password = "bin/linux/amd64/password"
+	save(t, password, "sesame")
+
+	flags := []string{"--key", "release.key", "--password-file", password}
+	r := command(t, CodeUsage, packArgs("a.zip", append(flags, "bin/linux/amd64/provd", password)...)...)
+	wantOutput(t, r, "is the password of the signing key")
 }
 
 // Files listed by a shell glob are filtered too. NAME=FILE accepts anything but a signing key.
@@ -155,17 +135,5 @@ func TestPackAdvice(t *testing.T) {
 		if text := strings.Join(strings.Fields(r.text()), " "); !strings.Contains(text, "do "+c.want) || strings.Contains(text, "pack it again if") {
 			t.Errorf("%v: want %q\n%s", c.args, c.want, r.text())
 		}
-	}
-}
-
-// Repacking an unpacked archive reports that its manifest is regenerated.
-func TestPackMakesManifest(t *testing.T) {
-	buildDir(t)
-	save(t, "manifest.json", `{"product":"provd","version":"1.0.0"}`)
-	save(t, "sha256sums", "")
-	save(t, "doc/manifest.json", "{}")
-	taken, left := packed(t, packArgs("a.zip", ".")...)
-	if !slices.Equal(left, []string{"manifest.json", "sha256sums"}) || !slices.Contains(taken, "doc/manifest.json") {
-		t.Errorf("took %v, left out %v", taken, left)
 	}
 }

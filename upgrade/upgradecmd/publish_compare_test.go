@@ -2,7 +2,10 @@ package upgradecmd
 
 import (
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -39,10 +42,33 @@ func (m *maintainer) lay(version, keys string, files ...string) {
 	}
 }
 
-// warns runs a command that must succeed, with one warning that contains want, or with none if want is "". It then
-// deletes the archives, because a publisher downloads only the feed.
+// published returns the names and contents of the files in site.
+func (m *maintainer) published() map[string]string {
+	files := map[string]string{}
+	_ = filepath.WalkDir("site", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			files[name] = m.read(name)
+		}
+		return nil
+	})
+	return files
+}
+
+// warns runs a command that must succeed, with one warning that contains want, or with none if want is "". Unless the
+// warning is about a backport, the command must change nothing without --yes. warns then deletes the archives, because
+// a publisher downloads only the feed.
 func (m *maintainer) warns(want, line string) string {
 	m.Helper()
+	isBackport := strings.Contains(want, "backport") || strings.Contains(want, "the withdrawn")
+	if want != "" && !isBackport {
+		before := m.published()
+		m.expect(CodeUsage, want, line)
+		if !maps.Equal(m.published(), before) {
+			m.Errorf("%s: the folder has changed without a confirmation", line)
+		}
+		line += " --yes"
+	}
+
 	out := m.expect(0, "", line)
 	_, warning, _ := strings.Cut(out, "warning: ")
 	if strings.Count(out, "warning: ") != min(1, len(want)) || !strings.Contains(warning, want) {
@@ -212,14 +238,16 @@ func TestFilesThatNoServerInstallsAreNamed(t *testing.T) {
 	m := newMaintainer(t)
 	m.lay("1.0.0", "release", "s390x/provd", "s390x/ctl", "s390x/fips/provd", "s390x/fips/check", "s390x/web/index.html")
 	save(t, "1.0.0/LICENSE", "text")
-	const note = "no server installs LICENSE, bin/linux/s390x/web/index.html: "
-	packed := m.expect(0, note, "pack 1.0.0 --version 1.0.0 --counter 1 --out a.zip")
+	packed := m.expect(0, "", "pack 1.0.0 LICENSE=1.0.0/LICENSE --version 1.0.0 --counter 1 --out a.zip")
 	inspected := m.expect(0, "only if its Companions setting names it", "inspect a.zip")
 	if !strings.Contains(packed, "files, linux/s390x linux/s390x/fips, ") ||
 		strings.Count(inspected, "not installed") != 2 || strings.Contains(inspected, " linux/s390x/web") {
 		t.Errorf("%s\n%s", packed, inspected)
 	}
-	m.expect(0, note, "publish 1.0.0 --version 1.0.0 K --new")
+	m.expect(0, "", "sign --key release.key a.zip")
+	m.expect(0, "no server installs LICENSE, bin/linux/s390x/web/index.html: ",
+		"publish a.zip --key release.key --to other --new --counter 1")
+	m.expect(0, "1.0.0/LICENSE, not in bin", "publish 1.0.0 --version 1.0.0 K --new")
 	if got := strings.Join(m.feed().Releases[0].Archives[0].Platforms, " "); got != "linux/s390x linux/s390x/fips" {
 		t.Error(got)
 	}
@@ -252,4 +280,24 @@ func TestPublishRefusesABinaryWithoutTheLibrary(t *testing.T) {
 	m.expect(CodeUsage, "was built without this library", "publish a.zip K --new --counter 1")
 	save(t, "build/bin/linux/s390x/provd", "#!/bin/sh\n# compressed\n")
 	m.expect(0, "published", "publish build --version 1.0.0 K --new")
+}
+
+func TestFeedWithoutItsKeyNeedsConfirmation(t *testing.T) {
+	m := newMaintainer(t)
+	m.lay("1.0.0", "release next", "s390x/provd")
+	m.ship("", "1.0.0", "--new --key next.key")
+	m.warns("does not sign the feed any more", "feed renew K")
+}
+
+func TestPublishAsksAtATerminal(t *testing.T) {
+	m := newMaintainer(t)
+	m.lay("1.0.0", "other", "s390x/provd")
+	args := upgradeWords("publish 1.0.0 --version 1.0.0 --key release.key --to site --new")
+
+	if r := run(t, setup{width: 80, stdin: "n\n", args: args}); r.code != CodeRefused || len(m.published()) > 0 {
+		t.Errorf("declined, and the folder has %d files:\n%s", len(m.published()), r.text())
+	}
+	if r := run(t, setup{width: 80, stdin: "y\n", args: args}); r.code != CodeOK || len(m.feed().Releases) != 1 {
+		t.Errorf("confirmed:\n%s", r.text())
+	}
 }

@@ -130,7 +130,7 @@ func TestPublishWarnsOnlyOfANewKey(t *testing.T) {
 	m := newMaintainer(t)
 	m.expect(0, "", "keygen --no-password --out other")
 	m.build("1.0.0")
-	m.expect(0, warning, "publish dist --key other.key --to site --new")
+	m.expect(0, warning, "publish dist --key other.key --to site --new --yes")
 	m.build("1.1.0")
 	if out := m.expect(0, "published", "publish dist --key other.key --to site"); strings.Contains(out, warning) {
 		t.Error(out)
@@ -195,7 +195,7 @@ func TestPublishKeys(t *testing.T) {
 	m.build("1.0.0")
 	m.expect(0, "published", "publish dist --to site --new --key-env SECRET")
 	m.expect(0, "", "keygen --no-password --out other")
-	m.expect(0, "the binary does not have the key", "publish dist --to elsewhere --new --key other.key")
+	m.expect(0, "the binary does not have the key", "publish dist --to elsewhere --new --key other.key --yes")
 	m.expect(CodeDenied, "(FeedUntrusted)", "feed renew --to site --key other.key")
 	// Write access to the folder is not enough to get a change signed.
 	save(t, "site/provd.feed", strings.Replace(m.read("site/provd.feed"), "stable", "hacked", 1))

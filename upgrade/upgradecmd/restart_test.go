@@ -23,6 +23,8 @@ func TestRollingRestart(t *testing.T) {
 		working  = record("", object{"turn": turn})
 		finished = record("9s", object{"status": "finished", "result": "restarted 3 of 3 members",
 			"cut": object{"total": 1, "lines": []any{object{"member": "m2", "text": "1 job"}}}})
+		cutJobs = record("9s", object{"status": "finished", "result": "restarted 3 of 3 members",
+			"cut": object{"total": 1, "jobs": true, "lines": []any{object{"member": "m2", "text": "a backup"}}}})
 		failed = record("9s", object{"status": "failed", "reason": "RestartFailed", "turn": turn,
 			"result": "bad \x1b[2Jport", "do": "fix the port"})
 		cancelled = record("9s", object{"status": "failed", "reason": "Cancelled", "result": "cancelled by joe"})
@@ -39,7 +41,8 @@ func TestRollingRestart(t *testing.T) {
 		handOver = change{Status: object{"hand_over": true}}
 	)
 	type changes = []change
-	const watch, file = "restart --yes --watch", "./provd-4.12.0.zip"
+	const watch, file = "restart --yes", "./provd-4.12.0.zip"
+	const begin = watch + " --watch=false"
 	for _, c := range []struct {
 		name, script, args   string
 		before, then         changes
@@ -48,9 +51,9 @@ func TestRollingRestart(t *testing.T) {
 		wantText, not, sends string // separated by |
 	}{
 		{name: "unconfirmed", args: "restart m2", code: CodeUsage, wantText: "restart m2 --yes|stays down"},
-		{name: "hand-over", args: "restart --yes", before: changes{handOver}, wantText: "old process",
+		{name: "hand-over", args: begin, before: changes{handOver}, wantText: "old process",
 			sends: "POST restart"},
-		{name: "hook", args: "restart --yes", before: changes{hooked}, wantText: "flags and environment", not: "Startable",
+		{name: "hook", args: begin, before: changes{hooked}, wantText: "flags and environment", not: "Startable",
 			sends: "POST restart"},
 		{name: "fails over", args: watch,
 			then:     changes{record("1s", object{"turn": turn}), {After: "5s"}, gone, finished},
@@ -78,7 +81,9 @@ func TestRollingRestart(t *testing.T) {
 			wantText: "cancelled by joe", sends: "DELETE restart"},
 		{name: "start waits", script: "cluster-staged", args: "start", before: changes{working}, then: changes{finished},
 			wantText: "for the rolling restart|3 of 3", sends: "POST run"},
-		{name: "waits its turn", args: "restart m1 --yes", before: changes{working}, then: changes{finished}, sends: "POST restart"},
+		{name: "waits its turn", args: begin + " m1", before: changes{working}, then: changes{cutJobs}, sends: "POST restart"},
+		{name: "cuts jobs", args: watch, then: changes{cutJobs}, code: CodeAlarm, wantText: "m2: a backup",
+			sends: "POST restart"},
 		{name: "waits in vain", args: watch, before: changes{working}, then: changes{failed}, code: CodeFailed, wantText: "changed nothing"},
 		{name: "waits for a cancellation", args: watch, before: changes{working}, then: changes{cancelled}, code: CodeCancelled},
 		{name: "waits for a late cancellation", args: watch, before: changes{working}, code: CodeCancelled,
@@ -88,7 +93,7 @@ func TestRollingRestart(t *testing.T) {
 		{name: "waits too long", args: watch + " --timeout 1m", before: changes{working}, code: CodeTimeout, wantText: "changed nothing"},
 		{name: "the next one has failed", args: watch, before: changes{inSeries}, then: changes{next("1s", "failed", "m3")}, code: CodeFailed},
 		{name: "joins the next one", args: watch, before: changes{inSeries}, then: changes{next("1s", "working"), next("9s", "finished")}},
-		{name: "cannot tell when the next one began", args: "restart --yes", before: changes{inSeries, {Status: object{"stale": true}}},
+		{name: "cannot tell when the next one began", args: begin, before: changes{inSeries, {Status: object{"stale": true}}},
 			then: changes{next("1s", "working"), next("9s", "finished")}, sends: "POST restart"},
 		{name: "followed", args: "status --watch", before: changes{inSeries}, then: changes{next("1s", "working")}, wantText: "has finished"},
 		{name: "downgrade alone", args: watch + " --allow-downgrade", code: CodeUsage},

@@ -99,7 +99,10 @@ func start(t *testing.T, s setup) *running {
 	root := r.root(t)
 	root.SetArgs(s.args)
 	go func() {
-		r.result <- root.ExecuteContext(context.Background())
+		// In a bubble, a command that waits for ever would otherwise poll until the test binary times out.
+		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Hour)
+		defer cancel()
+		r.result <- root.ExecuteContext(ctx)
 	}()
 	return r
 }

@@ -242,7 +242,7 @@ func TestRollbackThroughARestart(t *testing.T) {
 	retried := func(s *script) { s.Begin.Run["retry_of"] = "01JD7Q8Y6H2A" }
 	removed := func(s *script) { s.Begin.Status["status"] = "none" }
 	for _, change := range []func(*script){bare, removed, retried} { // the record names the run being undone
-		r := run(t, setup{script: "cluster-finished", width: 80, change: change, args: []string{"upgrade", "rollback", "--yes"}})
+		r := run(t, setup{script: "cluster-finished", width: 80, change: change, args: upgradeWords("rollback --yes --watch=false")})
 		if text := r.text(); r.code != CodeOK || !strings.Contains(text, "started   run 8A1C, back from 4.12.0 to 4.11.2 on m1 m2 m3\n") {
 			t.Errorf("exit code %d\n%s", r.code, text)
 		}
@@ -278,7 +278,7 @@ func TestRetryOrRollbackAlreadyStarted(t *testing.T) {
 		{"cluster-rollback", "rollback", backHome, " unchanged: the rollback to 4.11.2 has already finished\n"},
 		{"cluster-rollback", "rollback", still, " run 8A1C is in progress; nothing was started\nWatch it:  provd upgrade status --watch\n"},
 	} {
-		r := run(t, setup{script: c.script, change: c.change, args: []string{"upgrade", c.verb}})
+		r := run(t, setup{script: c.script, change: c.change, args: []string{"upgrade", c.verb, "--watch=false"}})
 		if text := r.text(); r.code != CodeOK || !strings.Contains(text, c.want) {
 			t.Errorf("%s: exit code %d, want %q\n%s", c.verb, r.code, c.want, text)
 		}

@@ -1,7 +1,6 @@
 package upgradecmd
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -16,9 +15,9 @@ func TestGoldenVerdicts(t *testing.T) {
 		code int
 	}{
 		{"check-unready-tty", setup{script: "cluster", width: 80, change: isUnready, args: []string{"upgrade", "check"}}, CodeRefused},
-		{"status-none-down", setup{script: "cluster", width: 80, change: m3Away, args: []string{"upgrade", "status"}}, CodeOK},
-		{"status-none-down-member", setup{script: "cluster", width: 80, change: m3Away, args: []string{"upgrade", "status", "--member", "m3"}}, CodeOK},
-		{"status-kept-down", setup{script: "cluster-finished", width: 80, change: keptAway, args: []string{"upgrade", "status"}}, CodeOK},
+		{"status-none-down", setup{script: "cluster", width: 80, change: m3Away, args: []string{"upgrade", "status"}}, CodeNeedsHands},
+		{"status-none-down-member", setup{script: "cluster", width: 80, change: m3Away, args: []string{"upgrade", "status", "--member", "m3"}}, CodeNeedsHands},
+		{"status-kept-down", setup{script: "cluster-finished", width: 80, change: keptAway, args: []string{"upgrade", "status"}}, CodeNeedsHands},
 		{"cancelled-put-back-watched", setup{script: "cluster-working", width: 80, change: cancelledThenBack, args: []string{"upgrade", "status", "--watch"}}, CodeCancelled},
 		{"cancelled-put-back-by", setup{script: "cluster-working", width: 80, change: cancelledThenBack, args: []string{"upgrade", "unstage", "--yes"}}, CodeOK},
 		{"start-cancelling", setup{script: "cluster-working", width: 80, change: isCancelling, args: []string{"upgrade", "start"}}, CodeRefused},
@@ -72,23 +71,4 @@ func refuseSkipped(s *script) {
 		Messages: []string{"binary-shared on m1: Another server runs from the same file"}, Reason: "PrerequisiteFailed", Member: "m1",
 		Checks: []upgrade.Check{{ID: "binary-shared", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail, Skippable: true,
 			Title: "Another server runs from the same file.", Fix: upgrade.Fix{Text: "Stop the other one."}}}}}
-}
-
-// Without a terminal, starting an older release prints a warning.
-func TestStartOfAnOlderReleaseWarns(t *testing.T) {
-	for _, yes := range []bool{false, true} {
-		args := []string{"upgrade", "start"}
-		if yes {
-			args = append(args, "--yes")
-		}
-		r := run(t, setup{script: "alone-staged", single: true, change: olderArchive, args: args})
-		if text := r.text(); r.code != CodeOK || !strings.Contains(text, "warning: 4.12.0 is older than 4.13.0, which runs.") {
-			t.Errorf("exit code %d:\n%s", r.code, text)
-		}
-	}
-	// Skipping that check suppresses the warning.
-	r := run(t, setup{script: "alone-staged", single: true, change: olderArchive, args: []string{"upgrade", "start", "--skip-check", "archive-older"}})
-	if text := r.text(); r.code != CodeOK || strings.Contains(text, "is older") {
-		t.Errorf("skipped: exit code %d:\n%s", r.code, text)
-	}
 }

@@ -118,21 +118,16 @@ func (w *watch) reportEnd(status api.Status) error {
 		return lines
 	})
 
-	if err := resultError(&status); err != nil {
+	if code := codeOfState(situation.Result(&status)); code != CodeOK {
+		return &ExitError{Code: code, Err: endError(&status)}
+	}
+	if err := alarmError(&status); err != nil {
 		return err
 	}
 	if w.undoesWatchedRun || status.Run == nil {
 		return nil
 	}
 	return cutJobsError(status.Run.Cut)
-}
-
-// resultError returns the exit error for the run that has ended in s, or nil if it has succeeded without an alarm.
-func resultError(s *api.Status) error {
-	if code := codeOfState(situation.Result(s)); code != CodeOK {
-		return &ExitError{Code: code, Err: endError(s)}
-	}
-	return alarmError(s)
 }
 
 // cutJobsError returns the exit error for a run or restart that has finished, but has aborted the application's own

@@ -62,7 +62,7 @@ func TestWatchShowsAFailedDrainOnce(t *testing.T) {
 func TestWatchOfAClusterShowsACutOnce(t *testing.T) {
 	const cause = "the queue is not empty"
 	var stops atomic.Int32
-	out := watchUpgrade(t, []string{"m1", "m2", "m3"}, CodeOK, func(c *upgrade.Config) {
+	out := watchUpgrade(t, []string{"m1", "m2", "m3"}, CodeAlarm, func(c *upgrade.Config) {
 		c.Stop = func(context.Context) error {
 			if stops.Add(1) == 1 {
 				return errors.New(cause)

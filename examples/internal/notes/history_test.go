@@ -86,7 +86,8 @@ func (h *history) hold() {
 				h.Fatalf("%s was started on data that it cannot read", h.runs)
 			}
 			h.mayRestore = true
-			h.follow(h.ok("status"), "--restore-data")
+			screen, _ := h.run("status")
+			h.follow(screen, "--restore-data")
 		}
 	}
 	found, data := slices.Clone(shown), h.status().Members[0].Data
@@ -184,7 +185,7 @@ func (h *history) restart() { h.ok("restart", "--yes", "--watch") }
 
 // killedRestart kills the server at whichever step of a restart it has reached.
 func (h *history) killedRestart() {
-	h.ok("restart", "--yes")
+	h.ok("restart", "--yes", "--watch=false")
 	h.Kill()
 	h.start()
 	h.Await("the restart has ended", func() bool { return h.answers() && !h.status().RollingRestart.InProgress() })

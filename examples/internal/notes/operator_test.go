@@ -214,7 +214,11 @@ func (s *operator) ok(args ...string) string {
 
 func (s *operator) status() (status api.Status) {
 	s.Helper()
-	s.Must(json.Unmarshal([]byte(s.ok("status", "-o", "json")), &status))
+	out, code := s.run("status", "-o", "json") // a critical status has an exit code
+	s.Must(json.Unmarshal([]byte(out), &status))
+	if status.ObservedBy == "" {
+		s.Fatalf("status has the exit code %d:\n%s", code, out)
+	}
 	return status
 }
 

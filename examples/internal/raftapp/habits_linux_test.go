@@ -57,7 +57,7 @@ func TestRollbackToIdenticalCode(t *testing.T) {
 	upAndBack := func(c *cluster) {
 		c.upgrade()
 		c.expectOutcome(finished)
-		c.command("rollback", "--yes")
+		c.command("rollback", "--yes", "--watch=false")
 		c.expectOutcome(rolledBack)
 		c.expectReplicas(oldVersion)
 		c.expectSeverityOK()

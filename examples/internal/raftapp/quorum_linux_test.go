@@ -36,9 +36,9 @@ func (c *cluster) expectNoQuorum(survivor *member, signal syscall.Signal) {
 		code       int
 	}{
 		{"status --exit-code", headline, 26},
-		{"status", newVersion, 0},
-		{"status -o json", `"stale": true`, 0},
-		{"status --fresh", "there is no quorum", 7},
+		{"status", newVersion, 7},
+		{"status -o json", `"stale": true`, 7},
+		{"status --fresh", headline, 7},
 		{"start --yes --timeout 5s", "there is no quorum", 8},
 	} {
 		out, code := survivor.Begin(survivor.Upgrade(strings.Fields(want.args)...))()

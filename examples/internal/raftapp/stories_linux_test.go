@@ -84,7 +84,7 @@ func replayLosesWrites(c *cluster) {
 }
 
 func holdRollback(c *cluster) {
-	c.command("rollback", "--yes")
+	c.command("rollback", "--yes", "--watch=false")
 	c.expectOutcome(held)
 	if n := c.status.Versions[oldVersion]; n != 1 {
 		c.Fatalf("%d members have rolled back, want one", n)
@@ -92,7 +92,7 @@ func holdRollback(c *cluster) {
 }
 
 func undoRollback(c *cluster) {
-	c.command("rollback", "--yes", "--to", newVersion)
+	c.command("rollback", "--yes", "--watch=false", "--to", newVersion)
 	c.expectOutcome(rolledBack)
 	c.expectReplicas(newVersion)
 	c.expectSeverityOK()
@@ -188,7 +188,7 @@ func coldStart(c *cluster) {
 		return late && code == http.StatusServiceUnavailable
 	})
 	results := map[string]func() (string, int){}
-	if out := c.command("status"); !strings.Contains(out, "There is no quorum: 1 of 3 voters") {
+	if out := c.first.Expect(c.first.Upgrade("status"))(7); !strings.Contains(out, "There is no quorum: 1 of 3 voters") {
 		c.Errorf("status does not report the lost quorum:\n%s", out)
 	}
 	for _, name := range []string{"history", "check", "plan", "pause", "resume"} {
@@ -242,7 +242,7 @@ func newKindAfterCommit(c *cluster) {
 	c.upgrade()
 	c.expectOutcome(finished)
 	expectKind(oldKind)
-	c.command("rollback", "--yes")
+	c.command("rollback", "--yes", "--watch=false")
 	c.expectOutcome(rolledBack)
 	c.upgrade()
 	c.expectOutcome(finished)

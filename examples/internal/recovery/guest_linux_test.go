@@ -66,7 +66,7 @@ func TestServerChecksItsPIDFile(t *testing.T) {
 		s.Must(server.Start())
 		s.serves(previous)
 
-		s.prints("restart --yes", 0)
+		s.prints("restart --yes --watch=false", 0)
 		s.Await("the watchdog has found the PID file", func() bool {
 			text, _ := os.ReadFile(log.Name())
 			return strings.Contains(string(text), "app.pid names it")
@@ -78,7 +78,7 @@ func TestServerChecksItsPIDFile(t *testing.T) {
 	matrix.Run("a start that keeps failing", func(t *testing.T) {
 		s := start(t)
 		s.Must(os.WriteFile(s.Path(previous+" boots"), []byte("exits"), 0o644))
-		s.prints("restart --yes", 0)
+		s.prints("restart --yes --watch=false", 0)
 
 		s.AwaitLog("died during its restart")
 		s.Await("all processes have exited", func() bool { return len(s.Processes()) == 0 })

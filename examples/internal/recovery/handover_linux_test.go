@@ -32,7 +32,7 @@ func TestRollbackByExec(t *testing.T) {
 	matrix.Run("SIGTERM", func(t *testing.T) {
 		s := deadEnd(t)
 		reached, resume := s.pauseAt(release + " stops")
-		s.prints("rollback --yes", 0)
+		s.prints("rollback --yes --watch=false", 0)
 		s.signal(syscall.SIGTERM, reached(1))
 		s.Await("the watchdog has exited", func() bool { return len(s.Processes()) == 1 })
 		resume()
@@ -51,7 +51,7 @@ func TestPutBackEndsARollbackByHandOver(t *testing.T) {
 	s.prints("--yes RELEASE", 0)
 	pid := s.serves(release)
 	reached, _ := s.pauseAt(previous + " boots")
-	s.prints("rollback --yes", 0)
+	s.prints("rollback --yes --watch=false", 0)
 	reached(1)
 	if s.prints("put-back --yes --program app", 0); s.serves(release) != pid {
 		t.Error("the old process has not gone on")

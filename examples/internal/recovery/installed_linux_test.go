@@ -99,7 +99,7 @@ func TestUnreadyPackageStaysAfterAMigration(t *testing.T) {
 	old := s.serves(previous)
 	s.installPackage(release)
 	s.WriteFile("unready.conf", nil, 0o644)
-	s.prints("restart --installed --yes", 0)
+	s.prints("restart --installed --yes --watch=false", 0)
 	next := s.serves(release)
 	s.Await("the old process has exited", func() bool { return !slices.Contains(s.Processes(), old) })
 	if s.serves(release) != next {

@@ -118,7 +118,7 @@ func TestRestartByHandOverWithABadSetting(t *testing.T) {
 			stop := s.StartTraffic(s.request)
 			s.WriteFile(file, []byte("exits"), 0o644)
 			if name == "cancelled" {
-				s.prints("restart --yes", 0)
+				s.prints("restart --yes --watch=false", 0)
 				s.awaitStatus("a bad setting")
 				t.Log(s.prints("cancel --yes", 0))
 			} else {
@@ -167,7 +167,7 @@ func TestRestartReportsItsOwnCuts(t *testing.T) {
 	}
 	// The rollback is requested at a new process that has to withdraw for it.
 	s.WriteFile("unready.conf", nil, 0o644)
-	s.prints("restart --yes", 0)
+	s.prints("restart --yes --watch=false", 0)
 	s.awaitRestart("the new process is unready", func(r *tracking.Restart) bool { return r.Waiting != nil })
 	s.Must(os.Remove(s.Path("unready.conf")))
 	s.prints("rollback --yes --watch", 0)

@@ -62,7 +62,7 @@ func releasedTakesPart(t *testing.T, p binaries) {
 	s.expect("the upgrade", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
 	s.allRun("1.1.0")
 
-	s.order("rollback --yes --waves 1,2 --allow-outage")
+	s.order("rollback --yes --watch=false --waves 1,2 --allow-outage")
 	s.expect("the rollback", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
 	s.allRun("1.0.0")
 

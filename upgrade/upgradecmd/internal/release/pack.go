@@ -36,8 +36,8 @@ bin/<os>/<arch>/<name>, is that bin directory, or is GoReleaser's dist, which
 provides the version. FILES follow the same layout, or are NAME=FILE with NAME
 as the archive path.
 
-Of a DIR, only the binaries and scripts under bin are packed. The rest is listed,
-and is packed only if you name it. NAME=FILE accepts anything but a signing key.
+Of a DIR, only the binaries and scripts under bin are packed. The rest is
+listed, and packed only if you name it. NAME=FILE takes all but a signing key.
 
 A binary that runs on this machine is probed for its version, because servers
 reject a binary whose version differs from the archive's.`)

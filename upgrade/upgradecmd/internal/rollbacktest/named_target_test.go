@@ -26,7 +26,7 @@ func TestNamedTargetIsInstalledAfterOtherWork(t *testing.T) {
 			play(t, []layout{raft, fleet}, enginetest.App{}, func(s *scene) {
 				s.installBrokenFixes("1.2.0")
 				last := s.at("m1").Orchestrator.Snapshot().Run
-				s.want(0, "rollback --to 1.0.0")
+				s.want(0, "rollback --to 1.0.0 --watch=false")
 				s.want(0, "pause")
 				s.after(time.Minute)
 

@@ -151,7 +151,7 @@ func TestStatusIsNotGreenBeforeTheVerdict(t *testing.T) {
 		s.install("1.1.0")
 		s.behave(failsIf(func(r request) bool { return r.version == "1.0.0" && r.route == "/orders" }))
 
-		s.want(0, "rollback")
+		s.want(0, "rollback --watch=false")
 		s.after(13 * time.Second)
 		s.want(upgradecmd.CodeWaiting, "status --exit-code", "status=finished", "waiting for a verdict")
 	})
@@ -163,7 +163,7 @@ func TestEveryWatchAwaitsTheVerdict(t *testing.T) {
 			play(t, []layout{standalone}, enginetest.App{}, func(s *scene) {
 				s.install("1.1.0")
 				s.behave(dead("1.0.0"))
-				s.want(0, "rollback")
+				s.want(0, "rollback --watch=false")
 				s.after(12 * time.Second)
 				s.want(upgradecmd.CodeWaiting, "status --exit-code")
 
@@ -306,7 +306,11 @@ func TestReturnAfterTheRollbackHasLeftTheRecord(t *testing.T) {
 				s.after(time.Minute)
 
 				s.keepCrashing("m1")
-				s.want(0, "status", "severity=critical", "returned to 1.1.0")
+				got := s.run("status")
+				isCritical := got.code != 0 && strings.Contains(got.output, "severity=critical")
+				if !isCritical || !strings.Contains(got.output, "returned to 1.1.0") {
+					s.t.Error("the status does not report the return as critical")
+				}
 				if c.unstage && slices.Contains(s.advice(), "unstage") {
 					s.t.Error("the status suggests removing the run again")
 				}
@@ -335,7 +339,7 @@ func TestMemberReturnsDuringTheRollback(t *testing.T) {
 // beginRollbackAndPause rolls back one member, and returns its ID.
 func (s *scene) beginRollbackAndPause() string {
 	s.t.Helper()
-	s.want(0, "rollback")
+	s.want(0, "rollback --watch=false")
 	for !slices.Contains(s.versions(), "1.0.0") {
 		s.after(100 * time.Millisecond)
 	}

@@ -121,7 +121,7 @@ func (s *scene) install(version string, flags ...string) {
 func (s *scene) advice() (commands []string) {
 	s.t.Helper()
 	var d situation.Document
-	if err := json.Unmarshal([]byte(s.want(0, "status -o json")), &d); err != nil {
+	if err := json.Unmarshal([]byte(s.run("status -o json").output), &d); err != nil {
 		s.t.Fatal(err)
 	}
 	for _, step := range d.Situation.Next {

@@ -37,7 +37,7 @@ func (s *scene) failLastTrial(version string) {
 // relapses are the ways in which 1.1.0 runs again after it was left under its alarm.
 var relapses = map[string]func(*scene){
 	"the rollback fails its trial": func(s *scene) {
-		s.want(0, "rollback")
+		s.want(0, "rollback --watch=false")
 		s.failLastTrial("1.0.0")
 		s.after(time.Second)
 	},
