@@ -37,7 +37,7 @@ func drainScenes() []adviceScene {
 				d.kill("m3")
 			},
 			verify: func(d *drill) {
-				if out := d.exits(CodeOK, "status"); strings.Contains(out.text(), "reboot the machine") {
+				if out := d.exits(CodeStalled, "status"); strings.Contains(out.text(), "reboot the machine") {
 					d.Errorf("the status advises a reboot that would cost the quorum:\n%s", out.text())
 				}
 				d.fix()

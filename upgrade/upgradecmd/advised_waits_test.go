@@ -60,7 +60,7 @@ func waitScenes() []adviceScene {
 			config: func(_ *drill, _ string, c *upgrade.Config) {
 				c.Stop = func(context.Context) error { time.Sleep(20 * time.Second); return nil }
 			}},
-		{reason: reasons.MemberBusy, on: standalone, code: CodeWaiting,
+		{reason: reasons.MemberBusy, on: standalone, code: CodeWaiting, watched: CodeAlarm,
 			advice: "status --watch; resume; rollback --now; cancel",
 			config: func(_ *drill, _ string, c *upgrade.Config) {
 				c.Busy, c.BusyTimeout = func(context.Context) string { return "a backup" }, time.Minute
