@@ -25,9 +25,9 @@
 //
 //  1. The server stops accepting, and the channel [restart.Sockets.Draining] is closed. New clients wait in the
 //     kernel's queue, and datagrams are still read. This step is undone if the restart is not permitted.
-//  2. The stop functions of [Server.Add] and [Server.OnStop] run in reverse order, followed by Upgrade.Stop. They may
-//     close the results of Listen and ListenPacket; the underlying sockets stay open. Remaining connections are closed
-//     after Restart.CloseAfter.
+//  2. The stop functions of [Server.Add] and [Server.OnStop] run in reverse order, followed by Upgrade.Stop or else by
+//     the deferred calls of main. They may close the results of Listen and ListenPacket; the underlying sockets stay
+//     open. Remaining connections are closed after Restart.CloseAfter.
 //  3. The next binary starts in this process, and inherits the sockets with their queued connections and datagrams. If
 //     that fails, the current binary starts again, or [Server.Run] returns an error.
 //

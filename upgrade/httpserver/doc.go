@@ -14,14 +14,14 @@
 //	hello upgrade keygen --out release     # once: the key that signs releases
 //	hello upgrade hello-1.1.0.zip          # check, stage, start and watch
 //
-// If the server has a database, open it between [Server.Boot] and [Server.ListenAndServe]. Close it in Upgrade.Stop,
-// which is called right before the next binary starts:
+// If the server has a database, open it between [Server.Boot] and [Server.ListenAndServe]. A restart runs the
+// deferred calls of main, right before the next binary starts:
 //
 //	if err := self.Boot(); err != nil {
 //		log.Fatal(err)
 //	}
 //	db := open()
-//	self.Upgrade.Stop = func(context.Context) error { return db.Close() }
+//	defer db.Close()
 //
 // docs/guides/server.md prepares a server for production, and docs/reference/recipes.md has variations. For a server
 // that is not built around net/http, use package daemon.
