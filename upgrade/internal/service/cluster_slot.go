@@ -52,8 +52,11 @@ func (cs *ClusterSlot) Attach(c *Config, app *App) error {
 	return nil
 }
 
-// stopInOrder returns a Stop hook that calls first, and then second unless that is nil.
+// stopInOrder returns a Stop hook that calls first, and then second. Either may be nil.
 func stopInOrder(first, second func(context.Context) error) func(context.Context) error {
+	if first == nil {
+		return second
+	}
 	if second == nil {
 		return first
 	}

@@ -51,6 +51,8 @@ type Config struct {
 	// UseDeferredCalls sets these, unless the application has a Stop hook.
 	Deferred           *deferred.Calls
 	defaultStopTimeout bool
+
+	afterHandOver func(context.Context) error // runs Deferred in the old process; Run sets it if they can run
 }
 
 // defaultTimeout is the default of SyncTimeout and ShutdownTimeout.
@@ -183,7 +185,8 @@ func (s *Service) defaultToSockets(c *Config, engine *upgrade.Config) {
 }
 
 // handOver sets u.Restart to a hand-over, which passes the sockets to a new process while the old one finishes its
-// work. The old process calls u.Stop last, unless c.HandOver has its own Stop or Release hook.
+// work. The old process calls u.Stop last, unless c.HandOver has its own Stop or Release hook. The deferred calls
+// of main follow, if they take the place of the application's hook.
 func (c *Config) handOver(u *upgrade.Config) {
 	handOver := *c.HandOver
 	hasOwnHook := handOver.Stop != nil || handOver.Release != nil
@@ -199,5 +202,6 @@ func (c *Config) handOver(u *upgrade.Config) {
 		handOver.Stop = stopOnce
 		u.Stop = stopOnce
 	}
+	handOver.Stop = stopInOrder(handOver.Stop, c.afterHandOver)
 	u.Restart = c.Sockets.HandOver(handOver)
 }

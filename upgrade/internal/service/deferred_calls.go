@@ -39,13 +39,9 @@ func (r *running) connectDeferredCalls(shutdownRequest context.Context) {
 	}
 	c.Started.SetDeferredCalls(c.Deferred, r.answerDuring(run))
 
-	if c.HandOver != nil {
-		handOver := *c.HandOver
-		handOver.Stop = func(ctx context.Context) error {
-			const supervised = false // the supervisor follows the new process
-			return r.runDeferredCalls(ctx, supervised)
-		}
-		c.HandOver = &handOver
+	c.afterHandOver = func(ctx context.Context) error {
+		const supervised = false // the supervisor follows the new process
+		return r.runDeferredCalls(ctx, supervised)
 	}
 }
 
