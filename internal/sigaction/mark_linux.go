@@ -61,6 +61,16 @@ func MarkStops(path string, mark byte) {
 	wrapHandler(syscall.SIGINT)
 }
 
+// RenewMarks installs the marking handler again if signal.Ignore has removed it, unless marking is off.
+func RenewMarks() {
+	stops.mu.Lock()
+	defer stops.mu.Unlock()
+	if stops.path.Load() != nil {
+		wrapHandler(syscall.SIGTERM)
+		wrapHandler(syscall.SIGINT)
+	}
+}
+
 // PauseMarks turns marking off until resume is called.
 func PauseMarks() (resume func()) {
 	path := stops.path.Swap(nil)

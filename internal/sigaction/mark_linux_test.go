@@ -44,7 +44,7 @@ func play(habit, file string) {
 		signal.Notify(stop, sig)
 		signal.Ignore(sig)
 		signal.Notify(stop, sig)
-		MarkStops(file, '!')
+		RenewMarks()
 	case "pauses marking":
 		PauseMarks()
 		signal.Notify(stop, sig)

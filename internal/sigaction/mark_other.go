@@ -7,3 +7,6 @@ func MarkStops(path string, mark byte) {}
 
 // PauseMarks does nothing on this platform.
 func PauseMarks() (resume func()) { return func() {} }
+
+// RenewMarks does nothing on this platform.
+func RenewMarks() {}

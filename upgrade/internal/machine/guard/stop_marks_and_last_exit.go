@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/sigaction"
 	"github.com/leaderlast/leaderlast/internal/procstat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
@@ -25,6 +26,18 @@ func (s *Started) settleMarks() {
 		crashlog.EndMarks()
 	}
 	s.ResumeMarks()
+	if s.marksStops {
+		go s.renewMarks()
+	}
+}
+
+// renewMarks keeps the marks working until the trial and the observation are over. Each signal.Ignore of the application
+// removes their handler, and nothing announces that.
+func (s *Started) renewMarks() {
+	for s.OnTrial() || s.Observed() {
+		time.Sleep(time.Second)
+		sigaction.RenewMarks()
+	}
 }
 
 // PauseMarks keeps stop signals to this process from explaining the exit of its successor in a hand-over.
