@@ -88,6 +88,22 @@ func TestAutomaticRollbackRunsDeferredCalls(t *testing.T) {
 	}
 }
 
+// The watchdog gets the sockets before the deferred calls, and must still have them when the new binary crashes.
+func TestCrashAfterDeferredCallsRefusesNoClient(t *testing.T) {
+	s := start(t, "only saves")
+	s.WriteFile(release+" crashes", nil, 0o644)
+	stopTraffic := s.StartTraffic(func() error {
+		_, err := s.get("/ping")
+		return err
+	})
+
+	s.run(upgradeCommand, upgradecmd.CodeFailed)
+	s.wantVotes(previous, 1)
+	if seen := stopTraffic(); seen.Failed > 0 {
+		t.Errorf("%d of %d requests have failed: %v", seen.Failed, seen.Sent, seen.FirstError)
+	}
+}
+
 func TestHandOverRunsDeferredCallsWhenTheOldProcessEnds(t *testing.T) {
 	t.Parallel()
 	for _, habits := range []string{"waits for workers", "removes its socket", "removes its socket,exits"} {

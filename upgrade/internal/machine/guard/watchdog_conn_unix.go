@@ -143,9 +143,14 @@ func (c *WatchdogConn) Over() {
 	link.File.Close() // only now, so that the descriptor is not reused while it is being read
 }
 
-// ShareSockets gives the watchdog, if there is one, copies of the sockets.
+// ShareSockets gives the watchdog, if there is one, copies of the sockets. It does so only once, because a watchdog
+// holds them at fixed descriptors, and would lose both sets.
 func (c *WatchdogConn) ShareSockets() {
-	if link := c.Get(); link != nil && link.Lend != nil {
+	link := c.Get()
+	if link == nil || link.Lend == nil {
+		return
+	}
+	if alreadyLent := link.lent.Swap(true); !alreadyLent {
 		_ = link.Lend(link.PID, FirstSocketFD, link.lend) // on failure, clients are refused after a crash
 	}
 }

@@ -28,7 +28,7 @@ type Link struct {
 	// Lend is restart.Method.Lend. It is nil if this binary inherited the watchdog.
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error
 
-	lent atomic.Bool // set by LendOnce
+	lent atomic.Bool // the watchdog has its copies of the sockets
 
 	heartbeats sync.Once
 	holds      chan []uint64 // the inodes of a ReplyHolds

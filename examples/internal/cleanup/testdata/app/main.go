@@ -47,6 +47,9 @@ func main() {
 		started, serve = withHTTPServer(srv)
 	}
 
+	if exists(version + " crashes") {
+		panic("at the start")
+	}
 	if has("exits") {
 		defer os.Exit(0)
 	}
