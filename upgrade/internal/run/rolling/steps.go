@@ -213,7 +213,7 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	// If this member was ready until now, a failure after this restart must not count against a release that is baking.
 	undoExcuse := r.excuseNextStartIfReady()
 	stop := func() { r.stop(ctx) }
-	noteCut := func(text string) { r.noteCut(ctx, text) }
+	noteCut := func(text string) { r.noteCutJobs(ctx, text) }
 	err := r.c.Turn.Relaunch(ctx, standby, stop, noteCut)
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err // this process is shutting down, or cannot serve any more

@@ -95,7 +95,7 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 // startStopped starts the installed binary in place of this process, whose application is stopped.
 func (t *Turn) startStopped(ctx context.Context) error {
 	t.watchRestart(ctx)
-	t.Started.Journal.NoteCut(t.runDeferredCallsFirst(ctx))
+	t.Started.Journal.NoteCutJobs(t.runDeferredCallsFirst(ctx))
 	return t.exec(ctx)
 }
 

@@ -226,7 +226,7 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 	}
 
 	// The deferred calls may exit the process. They follow the installation, so that the new binary starts even then.
-	t.Started.Journal.NoteCut(t.runDeferredCallsFirst(ctx))
+	t.Started.Journal.NoteCutJobs(t.runDeferredCallsFirst(ctx))
 	if t.c.App.DefersFirst() {
 		progress.stopped = true
 	}
