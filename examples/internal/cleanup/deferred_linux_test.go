@@ -17,14 +17,14 @@ func (s app) keepsVotes() {
 	s.wantVotes(release, 1)
 
 	s.vote()
-	s.run("restart --yes --watch", 0)
+	s.run("restart --yes", 0)
 	s.wantVotes(release, 2)
 	if status := s.run("status --strict", 0); strings.Contains(status, "crashes=1") {
 		s.Errorf("the restart counts as a crash: %s", status)
 	}
 
 	s.vote()
-	s.run("rollback --yes --watch", 0)
+	s.run("rollback --yes", 0)
 	s.wantVotes(previous, 3)
 }
 
@@ -148,7 +148,7 @@ func TestCopyHasWhatDeferredCallsSave(t *testing.T) {
 	s.vote()
 
 	// The deferred save of the newer version must not overwrite the restored copy either.
-	s.begin("rollback --yes --watch --restore-data")()
+	s.begin("rollback --yes --restore-data")()
 	s.wantVotes(previous, 1)
 }
 

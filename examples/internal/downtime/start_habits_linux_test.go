@@ -38,7 +38,7 @@ func TestStartAsRootLeavesUpgradesWorking(t *testing.T) {
 	server := s.Command(hosttest.Tool(t, "setpriv"), "--reuid=65534", "--regid=65534", "--clear-groups", "./app")
 	s.Start(server)
 	s.serves(release)
-	s.run("rollback --yes --watch")
+	s.run("rollback --yes")
 	s.serves(previous)
 }
 
