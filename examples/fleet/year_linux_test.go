@@ -125,7 +125,7 @@ func (y *year) publish(version string, flaw faults.Kind, key string) {
 	y.t.Helper()
 	path := filepath.Join(y.dir, version, "bin", runtime.GOOS, runtime.GOARCH, "shop")
 	check(y.t, shared.linked.Write(path, map[string]string{"main.version": version, "main.spoilt": string(flaw)}))
-	args := []string{"publish", version, "--version", version}
+	args := []string{"publish", version, "--version", version, "--yes"} // one key may leave the feed for a moment
 	if version == v1 {
 		args = append(args, "--new")
 	}

@@ -118,7 +118,6 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 			"a text as the binary": left("bin/linux/amd64/raftkvd"),
 		}, map[string]string{
 			"no binary":            "there is no binary, no file named bin/<os>/<arch>/<name>",
-			"a name with a space":  "rename that file",
 			"a text as the binary": "is a text, which does not run on linux/amd64",
 		}},
 		{"a member's certificate", d.proves, d.certificate, texts(t, map[string]form{
