@@ -83,7 +83,4 @@ const (
 	ChecksumWitnesses = 2                // members that must agree on another checksum; a single one may be wrong itself
 	MaxSnapshotDelay  = 10 * time.Minute // how long snapshots are refused in one stage of a run; see decide.View.TrialStage
 	SnapshotTimeout   = 2 * time.Minute  // how long the snapshot trial waits for its snapshot
-
-	// The errors of a replay count as ordinary conflicts once other members confirm all of them, or this many.
-	ConfirmedConflicts = 20
 )

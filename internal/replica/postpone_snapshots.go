@@ -83,7 +83,7 @@ func (o *Observer) Snapshotting() error {
 	discard := o.discardNext.Load()
 	o.discarding.Store(discard)
 	if !discard {
-		o.begun.Store(o.recent.failed.Load() + 1)
+		o.begun.Store(o.Rejected() + 1)
 	}
 	return nil
 }

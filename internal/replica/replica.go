@@ -51,8 +51,8 @@ func (o *Observer) Applying(inApply bool) {
 	}
 }
 
-// Applied records the result of applying the application's log entry at index. A result that is an error counts as a
-// rejection. Applied neither allocates nor locks.
+// Applied records the result of applying the application's log entry at index. A result counts as a rejection if it
+// is an error, or has one in a field. Applied neither allocates nor locks.
 func (o *Observer) Applied(index uint64, result any) {
 	if index <= o.backlog.Load() {
 		o.advance()
@@ -64,10 +64,14 @@ func (o *Observer) Applied(index uint64, result any) {
 	}
 }
 
-// Counts returns how many entries have succeeded and failed in this process.
+// Counts returns how many entries have succeeded and failed in this process, for the comparison with another binary's
+// baseline. That binary may not have seen errors in fields, so they count as successes here.
 func (o *Observer) Counts() (succeeded, failed uint64) {
 	return o.recent.succeeded.Load(), o.recent.failed.Load()
 }
+
+// Rejected returns how many entries this process has rejected, with an error or an error field.
+func (o *Observer) Rejected() uint64 { return o.recent.rejections.Load() }
 
 // Rejections returns which of the most recent log entries the state machine has rejected.
 func (o *Observer) Rejections() Rejections { return o.recent.after(o.ignored.Load()) }

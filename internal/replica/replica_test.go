@@ -124,7 +124,7 @@ func TestTakeOneExemptsOneSnapshot(t *testing.T) {
 
 func TestAppliedAllocatesNothing(t *testing.T) {
 	o, index := New(nil, true), uint64(0)
-	for _, result := range []any{nil, []byte("reply"), errRejected} {
+	for _, result := range []any{nil, []byte("reply"), errRejected, &reply{}, reply{err: errRejected}} {
 		if n := testing.AllocsPerRun(1000, func() { index++; o.Applied(index, result) }); n != 0 {
 			t.Errorf("%v allocations for %T", n, result)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"strings"
 	"sync"
@@ -39,6 +40,7 @@ type App struct {
 	Entries time.Duration           // between two log entries; a quarter of a second if zero
 	Scheme  func(r *Replica) string // names the checksum scheme; nil for no checksum
 	OnDisk  bool                    // the state outlives the process, and is not rebuilt from the log
+	InField bool                    // the result of Apply is a struct, which has the error in a field
 	FromLog bool                    // no snapshot is ever due, so every start replays the whole log
 
 	// Hook makes the cluster one of another consensus library, whose membership offers no observer. It returns
@@ -70,6 +72,11 @@ type Replica struct {
 	fatal    bool              // App.Fatal has stopped it
 	marked   map[string]uint64 // the state at each marker
 	state
+}
+
+// RestoreSnapshot makes r forget its results, as if it had got its present state from a snapshot.
+func (r *Replica) RestoreSnapshot() {
+	_ = r.observer.Restore(nil, func(io.ReadCloser) error { return nil })
 }
 
 type state struct{ applied, sum uint64 }
@@ -203,7 +210,11 @@ func (c *Replicated) catchUp(r *Replica) {
 		if c.app.Apply != nil {
 			n, err = c.app.Apply(r, index)
 		}
-		r.observer.Applied(index, err)
+		if c.app.InField {
+			r.observer.Applied(index, struct{ Err error }{Err: err})
+		} else {
+			r.observer.Applied(index, err)
+		}
 		if err == nil {
 			r.sum += n
 		}

@@ -90,9 +90,10 @@ func (m *Monitor) compareWithNewer(ctx context.Context, newer []peer.Reply) (war
 	}
 
 	// Only the replay of the log can still show lost writes.
-	compared, warning := m.compareReplay(newer)
-	if warning != "" || m.Damaged() != "" {
-		return warning
+	compared := m.compareReplay(newer)
+	m.compareWithPredecessor()
+	if m.Damaged() != "" {
+		return ""
 	}
 	if err != nil || !compared {
 		return m.warnUncompared(err)
@@ -125,11 +126,8 @@ func (m *Monitor) compareWithRestored(ctx context.Context, voters []peer.Reply) 
 	}
 
 	// The checksums have decided nothing. Only the replay of the log can still show lost writes.
-	warning = m.compareWithPredecessor(voters)
-	if warning != "" || m.Damaged() != "" {
-		return warning
-	}
-	if checksumErr != nil {
+	m.compareWithPredecessor()
+	if checksumErr != nil && m.Damaged() == "" {
 		return m.warnUncompared(checksumErr)
 	}
 	return ""

@@ -43,9 +43,10 @@ type Monitor struct {
 
 	checking sync.Mutex // held while the results of Apply are judged
 	counted  results    // the results that canary analysis has received
-	settled  uint64     // how many failures were checked with the witnesses
+	settled  uint64     // how many rejections were checked with the witnesses
+	failures uint64     // how many of those were errors, rather than error fields
 	shared   uint64     // the last index that a witness has rejected too
-	clean    uint64     // how many failures are known to be harmless
+	clean    uint64     // how many rejections are known to be harmless
 
 	mu        sync.Mutex
 	binary    string // digest of the running binary; "" before the first Observe
@@ -164,7 +165,6 @@ func (m *Monitor) Run(ctx context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
 	background.Go(func() { m.verifyRecovery(ctx) })
-	background.Go(func() { m.verifyReplay(ctx) })
 
 	for wait.For(ctx, time.Second) == nil {
 		m.tick(ctx)

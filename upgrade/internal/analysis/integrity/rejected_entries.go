@@ -58,11 +58,12 @@ func counts(succeeded, failed uint64) traffic.Counts {
 }
 
 // checkRejections asks the other voters (witnesses) about the log entries that this member has newly rejected, and
-// records a failure if one of them has applied such an entry. It returns how many rejections they could neither confirm
-// nor contradict. The caller holds m.checking.
+// records a failure if one of them has applied such an entry. It returns how many errors they could neither confirm nor
+// contradict. An error field counts only between members. The caller holds m.checking.
 func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
-	_, rejectedTotal := m.observer.Counts()
-	if rejectedTotal == m.settled {
+	_, failedTotal := m.observer.Counts()
+	rejectedTotal := m.observer.Rejected()
+	if rejectedTotal == m.settled && failedTotal == m.failures {
 		return 0 // every rejection has been checked already
 	}
 
@@ -71,7 +72,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	}
 
 	own := m.observer.Rejections()
-	witnesses, lagging := m.rejectionsOfWitnesses(ctx, own.Indexes)
+	witnesses, lagging := m.rejectionsOfWitnesses(ctx, own.All())
 
 	// Each result is the log index of an entry that this member has rejected, or 0 if there is no such entry.
 	appliedByWitness, rejectedByWitness := own.Compare(witnesses...)
@@ -87,10 +88,11 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 		return 0
 	default:
 		// No witness confirms or contradicts the rejections since the last check.
-		unwitnessed = rejectedTotal - m.settled
+		unwitnessed = failedTotal - m.failures
 	}
 
 	m.settled = rejectedTotal
+	m.failures = failedTotal
 	return unwitnessed
 }
 

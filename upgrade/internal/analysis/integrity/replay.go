@@ -1,42 +1,18 @@
 package integrity
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 
 	"github.com/leaderlast/leaderlast/internal/replica"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// Without a checksum, only its replay of the log shows that a restored binary has lost writes. An upgrade finds out
-// whether the errors of a replay mean anything in this application, and the journal keeps the answer for the rollback.
-
-// verifyReplay records in the journal whether a binary on trial has replayed the log exactly.
-func (m *Monitor) verifyReplay(ctx context.Context) {
-	if !onTrial(m.c.Started) {
-		return
-	}
-	m.catchUp(ctx)
-	witnesses := undisputedRejections(m.askWitnesses(ctx, peer.Question{}))
-
-	store := m.c.Started.Journal
-	earlier := store.Now().ExactReplay
-	exact := m.observer.ExactReplay(earlier, witnesses)
-	if exact == earlier || ctx.Err() != nil {
-		return
-	}
-
-	if err := store.Note(func(j *journal.Journal) { j.ExactReplay = exact }); err != nil {
-		m.c.Log.Warn("cannot record the result of the replay in the journal", "error", err)
-	}
-}
+// Without a checksum, only its replay of the log shows that a restored binary has lost writes. A state on disk may
+// reject replayed entries although it has lost nothing. Only an operator can tell the two apart, so both count as damage.
 
 // results returns this member's results for another one that compares its replay.
 func (m *Monitor) results() *replica.Results {
 	own := m.observer.Results()
-	own.Exact = m.c.Started.Journal.Now().ExactReplay
 	return &own
 }
 
@@ -49,55 +25,43 @@ func (m *Monitor) ResultsForRollback() json.RawMessage {
 	return data
 }
 
-// compareReplay compares this replica's results with those of the newer members, and returns a warning as
-// checkReplay does. compared is false if none of them knows its results.
-func (m *Monitor) compareReplay(newer []peer.Reply) (compared bool, warning string) {
-	var witnesses []replica.Results
+// compareReplay compares this replica's results with those of the newer members, and reports whether any of them knows
+// its results.
+func (m *Monitor) compareReplay(newer []peer.Reply) (compared bool) {
 	for _, reply := range newer {
 		if reply.Results != nil {
-			witnesses = append(witnesses, *reply.Results)
+			m.checkReplay("other members", *reply.Results)
+			compared = true
 		}
 	}
-
-	warning = m.checkReplay("other members", witnesses...)
-	return len(witnesses) > 0, warning
+	return compared
 }
 
-// compareWithPredecessor is like compareReplay for the last member, whose only witness is the newer binary that it has
-// replaced.
-func (m *Monitor) compareWithPredecessor(voters []peer.Reply) (warning string) {
-	rollback := m.c.Started.Journal.Now().Rollback
+// compareWithPredecessor compares this replica's results with those of the newer binary that it has replaced. That is the
+// only witness for the last member, and for entries that the other members have found in a snapshot.
+func (m *Monitor) compareWithPredecessor() {
 	if !comparesAfterRollback(m.c.Started) {
-		return ""
+		return
 	}
 
+	rollback := m.c.Started.Journal.Now().Rollback
 	var witness replica.Results
 	if err := json.Unmarshal(rollback.Results, &witness); err != nil {
-		return ""
+		return
 	}
-
-	// Any voter may know that the replays of the newer binary are exact.
-	for _, reply := range voters {
-		if reply.Results != nil {
-			witness.Exact = cmp.Or(witness.Exact, reply.Results.Exact)
-		}
-	}
-	return m.checkReplay(rollback.Analysis.OldVersion, witness)
+	m.checkReplay(rollback.Analysis.OldVersion, witness)
 }
 
-// checkReplay marks this replica as damaged if it has provably rejected an entry that one of witnesses has applied.
-// Without proof, it returns a warning. who names the witnesses.
-func (m *Monitor) checkReplay(who string, witnesses ...replica.Results) (warning string) {
-	for _, witness := range witnesses {
-		index, proof := m.observer.RejectedInReplay(witness)
-		if proof {
-			m.recordDamage(rejectedEntry(index, who), unknownEntry)
-			return ""
-		}
-		if index > 0 {
-			warning = "its replay " + rejectedEntry(index, who) +
-				"; unless its state is kept on disk, it has lost that write"
-		}
+// checkReplay marks this replica as damaged if it has rejected an entry that witness has applied. who names the witness.
+func (m *Monitor) checkReplay(who string, witness replica.Results) {
+	index, mayBeOnDisk := m.observer.RejectedInReplay(witness)
+	if index == 0 {
+		return
 	}
-	return warning
+
+	text := rejectedEntry(index, who)
+	if mayBeOnDisk {
+		text += "; that write is lost, unless a state on disk has it"
+	}
+	m.recordDamage(text, unknownEntry)
 }
