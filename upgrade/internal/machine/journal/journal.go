@@ -107,8 +107,6 @@ type Journal struct {
 
 	Mixed Mixed `json:"mixed,omitzero"`
 
-	ExactReplay uint64 `json:"exact_replay,omitempty"` // a log index; see replica.Observer.ExactReplay
-
 	OldLeader LeaderBaseline `json:"old_leader,omitzero"`
 
 	Fleet Fleet `json:"fleet,omitzero"`
@@ -225,7 +223,6 @@ func (j Journal) Closed() Journal {
 		Observers:     j.Observers,
 		Unlisted:      j.Unlisted,
 		Mixed:         j.Mixed,
-		ExactReplay:   j.ExactReplay,
 		OldLeader:     j.OldLeader,
 		Fleet:         j.Fleet,
 		Commit:        j.Commit,

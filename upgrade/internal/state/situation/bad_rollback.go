@@ -32,8 +32,9 @@ func explainHold(s *api.Status) string {
 	if !replicasDiffer(s) {
 		return "The other members stay on " + from
 	}
-	return "Either " + to + " loses writes of " + from + ", or it has healed a wrong state. Until that member takes a " +
-		"snapshot, " + from + " can rebuild its state from the log"
+	return "Either " + to + " loses writes of " + from + ", or it has healed a wrong state. " +
+		"If its state is on disk, and it only rejects entries that it already has, resume once. " +
+		"Until that member takes a snapshot, " + from + " can rebuild its state from the log"
 }
 
 // whileRollbackHeld adds the steps for a rollback that an alarm has paused.

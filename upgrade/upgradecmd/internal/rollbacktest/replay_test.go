@@ -85,7 +85,7 @@ func TestLastMemberReportsLostWrites(t *testing.T) {
 }
 
 // A state on disk answers some replayed entries with an error, although it has lost nothing.
-func TestReplayOntoAStateOnDiskOnlyWarns(t *testing.T) {
+func TestReplayOntoAStateOnDiskCostsOneResume(t *testing.T) {
 	for name, c := range map[string]struct {
 		conflicts   func(*enginetest.Replica, uint64) bool
 		failsReplay func(r *enginetest.Replica, index uint64) bool
@@ -119,8 +119,10 @@ func TestReplayOntoAStateOnDiskOnlyWarns(t *testing.T) {
 					s.rebootAll()
 				}
 
-				s.want(0, "rollback --watch", "unless its state is kept on disk")
-				s.after(time.Minute)
+				s.want(alarm, "rollback --watch", "unless a state on disk has it", "resume once")
+				s.want(0, "resume")
+				s.after(3 * time.Minute)
+				s.wantVersions("1.0.0")
 				s.want(0, "status --exit-code", "severity=ok")
 			})
 		})
