@@ -16,15 +16,14 @@
 // # Failover
 //
 // A driver may need longer than a statement's deadline to get past a dead host of its URL. So up to two connection
-// attempts continue in the background, for at most five minutes each, and a later statement uses the result. From then
-// on a member also keeps one connection of an unlimited pool.
+// attempts continue in the background, for at most five minutes each, and a later statement uses the result.
 //
 // A session that is read-only or leads to a standby is ended with pg_terminate_backend, so that no pool behind the
 // *sql.DB lends it again. It is never made writable: a read-only primary may have been fenced on purpose.
 //
 // # Sharing a pool with the application
 //
-// While MaxOpenConns is 4 or more, a member keeps one of its two connections between statements, from its first
+// Unless MaxOpenConns is 1 to 3, a member keeps one of its two connections between statements, from its first
 // heartbeat until a second after the context of Join is done. If the application holds all others, heartbeats, the
 // record and the archives take turns on that one. Each member keeps its own, so do not join many over one limited pool.
 //

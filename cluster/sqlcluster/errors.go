@@ -25,6 +25,7 @@ const (
 	duplicateStatement   = "42P05"
 	duplicateSchema      = "42P06"
 	duplicateTable       = "42P07"
+	tooManyConnections   = "53300"
 
 	accessClass   = "42" // includes undefined objects and missing privileges
 	shutdownClass = "57P"

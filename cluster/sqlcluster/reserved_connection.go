@@ -34,7 +34,6 @@ type pool struct {
 
 	mu      sync.Mutex // held while sending to kept
 	member  bool
-	slow    bool // a late attempt has succeeded, so a heartbeat may be unable to replace its connection
 	renewed time.Time
 }
 
@@ -70,12 +69,9 @@ func (p *pool) keeps() bool {
 	if !p.member {
 		return false
 	}
+	// An unlimited pool needs the reservation too, because the database has a limit of its own.
 	maxOpen := p.db.Stats().MaxOpenConnections
-	if maxOpen == 0 {
-		// An unlimited pool always provides a connection, but opening it may be slow.
-		return p.slow
-	}
-	return maxOpen >= minPoolToKeep // a smaller pool cannot spare one
+	return maxOpen == 0 || maxOpen >= minPoolToKeep // a smaller pool cannot spare one
 }
 
 // full reports whether a request for a connection would have to wait.
@@ -118,10 +114,26 @@ func (p *pool) awaitAny(ctx context.Context) (*sql.Conn, error) {
 	}
 
 	conn, err := p.await(ctx, headStart)
+	if sqlState(err) == tooManyConnections {
+		conn, err = p.awaitReserved(ctx, err)
+	}
 	if err == nil {
 		p.busy.Add(1)
 	}
 	return conn, err
+}
+
+// awaitReserved waits briefly for another statement to release the reserved connection, after the database has refused
+// a new one. It returns that refusal if none does.
+func (p *pool) awaitReserved(ctx context.Context, refusal error) (*sql.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	select {
+	case conn := <-p.kept:
+		return conn, nil
+	case <-ctx.Done():
+		return nil, refusal
+	}
 }
 
 // renew returns the reserved connection kept or, from time to time, a replacement, since database/sql applies
@@ -237,10 +249,6 @@ func (p *pool) finishLateDial(done <-chan dialResult) {
 		p.busy.Add(-1)
 		return
 	}
-
-	p.mu.Lock()
-	p.slow = true
-	p.mu.Unlock()
 	p.put(result.conn, true)
 }
 

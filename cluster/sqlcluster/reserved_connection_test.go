@@ -111,7 +111,7 @@ func (s *fakeServer) wantInUse(want int) {
 
 func TestKeepingFollowsMaxOpenConns(t *testing.T) {
 	withPool(t, 0, func(s *fakeServer) {
-		for _, c := range []struct{ size, kept int }{{3, 0}, {4, 1}, {1, 0}, {100, 1}, {0, 0}} {
+		for _, c := range []struct{ size, kept int }{{3, 0}, {4, 1}, {1, 0}, {100, 1}, {2, 0}, {0, 1}} {
 			s.db.SetMaxOpenConns(c.size)
 			s.beat(0, "")
 			s.wantInUse(c.kept)
@@ -242,6 +242,6 @@ func TestHangingConnectionsDelayNoOther(t *testing.T) {
 		s.delay.Store(0) // the name leads to another host now
 		s.beat(0, "")
 		time.Sleep(maxDialTime)
-		s.wantInUse(0)
+		s.wantInUse(1) // the kept connection
 	})
 }

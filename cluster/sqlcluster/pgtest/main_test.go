@@ -45,7 +45,7 @@ func run(m *testing.M) (err error) {
 			return err
 		}
 		defer admin.Close()
-		admin.SetMaxIdleConns(32) // no MaxOpenConns: each of the many members would keep a connection
+		admin.SetMaxIdleConns(32) // no MaxOpenConns: each of the many members keeps a connection
 	} else if !errors.Is(err, exec.ErrNotFound) {
 		return err
 	}

@@ -55,6 +55,27 @@ func TestMemberWorksWhileTheApplicationLeaksThePool(t *testing.T) {
 	})
 }
 
+// A role's limit stands in for max_connections: the server refuses a connection with the same code.
+func TestMemberWorksWhileAnUnlimitedPoolFillsTheServer(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		role := unique()
+		execute(t, `CREATE ROLE `+role+` LOGIN CONNECTION LIMIT 4`)
+		execute(t, `CREATE SCHEMA `+role+` AUTHORIZATION `+role)
+		db := open(t, driver, urlOf(role, shared.Addr()))
+		c := still()
+		c.Schema = role
+		a := join(t, sqlcluster.New(db, c), "a")
+
+		for range 4 {
+			if conn, err := db.Conn(t.Context()); err == nil {
+				defer conn.Close()
+			}
+		}
+		wantError(t, db.PingContext(t.Context()), "too many connections")
+		busy(t, a)
+	})
+}
+
 func TestBrokenKeptConnectionIsReplaced(t *testing.T) {
 	eachDriver(t, func(t *testing.T, driver string) {
 		w := newWire(t)
