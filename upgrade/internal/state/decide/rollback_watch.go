@@ -141,7 +141,7 @@ func (v *View) mayHoldRollback(a tracking.RunAnalysis) bool {
 
 	switch MainFinding(a.Evidence) {
 	case finding.Replica: // going on would cost the other members data
-		return undoesFinished(r)
+		return true
 	case finding.Inherited:
 		return false
 	}
