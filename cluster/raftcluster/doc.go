@@ -32,18 +32,19 @@
 //   - What if my snapshots are files, or not written as a stream? Use [WrapEntries] instead of Wrap, and store the
 //     result of [Machine.Snapshot] in your snapshot, for example in a table. The same goes for
 //     NoSnapshotRestoreOnStart.
-//   - What if my members use plain TCP? Name no TLS files, and let only members reach the port. Anyone who can connect
-//     can write the record and download the staged archive, as well as write the raft log.
+//   - What if my members use plain TCP? Name no TLS files, let only members reach the port, and set
+//     [TransportConfig.AllowOpenPort]. Anyone who can connect can write the record and download the staged archive, as
+//     well as write the raft log.
 //   - Can requests between members use a separate port, or my own stream layer? Yes. [Share] splits any
 //     raft.StreamLayer, and [JoinConfig.Members] accepts any, even on another port.
 //   - Do I need [JoinConfig.URL]? Only for operators on other machines. Members find each other without it.
 //   - Do clients read stale values right after a restart? Not if you admit them only after [Member.Sync], as httpserver
 //     does. Open your port before that call and accept after it, because another member may need an answer from this
 //     one while the whole cluster starts.
-//   - What if a release applies the log wrongly? An error from Apply counts against it, and so does a different
-//     checksum if your state machine is a [Checksummer]. Snapshots are refused until the release has run on all
-//     members, so that a rollback repairs the state. See docs/reference/cluster-trials.md, and the checklist in
-//     docs/guides/cluster.md.
+//   - What if a release applies the log wrongly? An error from Apply counts against it, also in a field of the result,
+//     and so does a different checksum if your state machine is a [Checksummer]. Snapshots are refused until the release
+//     has run on all members, so that a rollback repairs the state. See docs/reference/cluster-trials.md, and the
+//     checklist in docs/guides/cluster.md.
 //   - Does a restarted member need a snapshot? Only if more than TrailingLogs entries were written meanwhile.
 //
 // # Manual wiring

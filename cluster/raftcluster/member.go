@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/replica"
 )
 
@@ -66,6 +67,9 @@ type Config struct {
 	// Replica observes the state machine, to detect a release that applies the log wrongly. Leave it nil: only [Join]
 	// and package raftnode set it.
 	Replica *replica.Observer
+
+	// TLSFiles checks this member's TLS files. Leave it nil: only [Transport.NewRaft] and package raftnode set it.
+	TLSFiles mtls.Rereader
 
 	// appliedThrough reports whether the state machine has applied everything up to index, even if Applied returns a
 	// lower index. It may be nil.

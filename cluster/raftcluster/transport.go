@@ -38,6 +38,11 @@ type TransportConfig struct {
 	// also refuses a rollback, because no binary would start. A certificate that is merely invalid does not.
 	CAFile, CertFile, KeyFile string
 
+	// AllowOpenPort lets a new member use plain TCP on an address other than loopback, where anyone who reaches the
+	// port can write its data. LEADERLAST_ALLOW_OPEN_PORT=1 in the environment does the same. A member that already has
+	// raft state starts without either, and logs a warning.
+	AllowOpenPort bool
+
 	// URL is optional, and looks up the address at which remote operators reach a member. See [JoinConfig.URL].
 	URL func(ctx context.Context, s raft.Server) (string, error)
 
@@ -54,7 +59,7 @@ type Transport struct {
 
 	config    TransportConfig
 	slot      *backend.Slot // nil without a Server
-	certs     *certificates // nil without TLS
+	certs     *mtls.Loaded  // nil without TLS
 	toMembers raft.StreamLayer
 	log       Logger
 	node      *Node // set by NewRaft
@@ -89,7 +94,7 @@ func NewTransport(bind string, advertise net.Addr, c TransportConfig) (*Transpor
 	if t.certs == nil {
 		network.Stream, t.toMembers, err = ListenTCP(bind, advertise)
 	} else {
-		network.Stream, t.toMembers, err = ListenTLS(bind, advertise, t.certs.running)
+		network.Stream, t.toMembers, err = ListenTLS(bind, advertise, t.certs.Config())
 	}
 	if err != nil {
 		return nil, err
@@ -116,10 +121,16 @@ func NewTransport(bind string, advertise net.Addr, c TransportConfig) (*Transpor
 //
 // With one of raft's in-memory stores or a DiscardSnapshotStore, the Server serves, but refuses upgrades, restarts and
 // drains, which would erase its data.
+//
+// If a new member lacks both TLS and [TransportConfig.AllowOpenPort] beyond loopback, NewRaft closes t before it has
+// served anything, and the error wraps [fs.ErrInvalid].
 func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.StableStore,
 	snapshots raft.SnapshotStore) (*raft.Raft, error) {
 	if t.node != nil {
 		return nil, errors.New("raftcluster: NewRaft was called before: each raft needs its own Transport")
+	}
+	if err := t.admitOpenPort(logs, stable, snapshots); err != nil {
+		return nil, errors.Join(err, t.Close())
 	}
 	if _, isWrapped := fsm.(interface{ layer() *wrapped }); !isWrapped {
 		fsm = Wrap(fsm)
@@ -147,28 +158,27 @@ func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStor
 	if err != nil {
 		return nil, errors.Join(err, r.Shutdown().Error())
 	}
+	if t.certs != nil {
+		t.node.Cluster.c.TLSFiles = transportFiles{transport: t, raft: r, local: config.LocalID}
+	}
 
 	if t.slot == nil {
 		t.log.Warn("raft runs without upgrades, because TransportConfig.Server is nil")
 		return r, nil
 	}
-	t.fillSlot(r, config.LocalID, checkDurable(logs, stable, snapshots))
+	t.fillSlot(r, checkDurable(logs, stable, snapshots))
 	return r, nil
 }
 
-// fillSlot hands the backends of r, whose own ID is local, to the Server. storesErr is the result of checkDurable.
-func (t *Transport) fillSlot(r *raft.Raft, local raft.ServerID, storesErr error) {
+// fillSlot hands the backends of r to the Server. storesErr is the result of checkDurable.
+func (t *Transport) fillSlot(r *raft.Raft, storesErr error) {
 	t.slot.Cluster = t.node.Cluster
 	t.slot.Tracking = t.node.Tracking
 	t.slot.PeerClient = t.node.PeerClient
 	t.slot.OnStop(func(context.Context) error { return r.Shutdown().Error() })
 
 	t.slot.Reread = func() error {
-		if t.certs == nil {
-			return storesErr
-		}
-		servers := r.GetConfiguration().Configuration().Servers
-		filesErr := t.certs.check(t.dialedHost(servers, local), len(servers) > 1)
+		filesErr := t.node.Cluster.RereadTLS()
 
 		// Report the worst: a member that would not start, then one that would lose its data.
 		if errors.Is(filesErr, mtls.ErrRejected) {

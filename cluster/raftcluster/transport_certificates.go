@@ -1,22 +1,16 @@
 package raftcluster
 
 import (
-	"crypto/tls"
 	"fmt"
-	"path/filepath"
 	"strings"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
-// certificates are the TLS files of a Transport.
-type certificates struct {
-	files   mtls.Files  // absolute, because the server may change its working directory
-	running *tls.Config // their content when this process started
-}
-
 // loadCertificates reads the TLS files of c. It returns nil if c names none.
-func loadCertificates(c *TransportConfig) (*certificates, error) {
+func loadCertificates(c *TransportConfig) (*mtls.Loaded, error) {
 	var missing []string
 	if c.CAFile == "" {
 		missing = append(missing, "CA file")
@@ -35,36 +29,32 @@ func loadCertificates(c *TransportConfig) (*certificates, error) {
 			"name all three of CA, certificate and key, or none for plain TCP", strings.Join(missing, " and no "))
 	}
 
-	// Load the names as they were given, so that a key that was pasted in place of a name is recognized.
-	running, err := mtls.Files{CA: c.CAFile, Cert: c.CertFile, Key: c.KeyFile}.Load()
+	loaded, err := mtls.Files{CA: c.CAFile, Cert: c.CertFile, Key: c.KeyFile}.Open()
 	if err != nil {
 		return nil, fmt.Errorf("raftcluster: %w", err)
 	}
-	files := mtls.Files{CA: absolute(c.CAFile), Cert: absolute(c.CertFile), Key: absolute(c.KeyFile)}
-	return &certificates{files: files, running: running}, nil
+	return loaded, nil
 }
 
-// absolute returns the absolute form of path, or path itself if that cannot be determined.
-func absolute(path string) string {
-	if whole, err := filepath.Abs(path); err == nil {
-		return whole
-	}
-	return path
+// transportFiles are the TLS files of a Transport whose raft is running.
+type transportFiles struct {
+	transport *Transport
+	raft      *raft.Raft
+	local     raft.ServerID
 }
 
-// check rereads the files, and returns an error unless a member that is dialed at host could restart with them. If the
-// member would start, but be cut off, the error wraps mtls.ErrRejected.
-func (c *certificates) check(host string, hasPeers bool) error {
-	next, err := c.files.Load()
-	if err != nil {
-		return err
-	}
-	if !hasPeers { // nobody dials this member, or knows its present CA
-		return c.files.Verify(next, "")
-	}
+// RereadTLS implements mtls.Rereader.
+func (f transportFiles) RereadTLS() error {
+	servers := f.raft.GetConfiguration().Configuration().Servers
+	_, err := f.transport.certs.Reread(f.transport.dialedHost(servers, f.local), len(servers) > 1)
+	return err
+}
 
-	if err := c.files.Verify(next, host); err != nil {
-		return err
+// RereadTLS returns an error unless this member could restart with its TLS files as they are now. It returns nil if it
+// does not know them. Applications do not call it.
+func (m *Member) RereadTLS() error {
+	if m.c.TLSFiles == nil {
+		return nil
 	}
-	return c.files.VerifyChange(c.running, next)
+	return m.c.TLSFiles.RereadTLS()
 }

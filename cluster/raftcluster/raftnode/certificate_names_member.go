@@ -51,12 +51,15 @@ func CertificateID(cert *x509.Certificate) (raft.ServerID, error) {
 
 // LoadTLS returns a configuration for [Config.TLS] from three PEM or DER files: the certificate of the members' CA,
 // this member's certificate, and its private key.
+//
+// An httpserver.Server or daemon.Server checks these files before every upgrade, restart and drain. It also does if you
+// pass the result to its ServePeers.
 func LoadTLS(ca, cert, key string) (*tls.Config, error) {
-	config, err := mtls.Files{CA: ca, Cert: cert, Key: key}.Load()
+	loaded, err := mtls.Files{CA: ca, Cert: cert, Key: key}.Open()
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: %w", err)
 	}
-	return config, nil
+	return loaded.Config(), nil
 }
 
 // errNotMember is wrapped by the error for a certificate from the right CA that identifies no member, or not the member

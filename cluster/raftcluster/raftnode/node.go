@@ -201,14 +201,15 @@ func (n *Node) bootstrap(snapshots raft.SnapshotStore) error {
 func (n *Node) openBackends() error {
 	var err error
 	n.member, err = raftcluster.New(raftcluster.Config{
-		Raft:    n.raft,
-		Local:   raft.ServerID(n.c.ID),
-		Applied: n.fsm.applied.Load,
-		Call:    n.ask,
-		URL:     n.c.URL,
-		Probe:   n.c.Probe,
-		Logger:  n.log,
-		Replica: n.fsm.replica,
+		Raft:     n.raft,
+		Local:    raft.ServerID(n.c.ID),
+		Applied:  n.fsm.applied.Load,
+		Call:     n.ask,
+		URL:      n.c.URL,
+		Probe:    n.c.Probe,
+		Logger:   n.log,
+		Replica:  n.fsm.replica,
+		TLSFiles: tlsFiles{node: n},
 	})
 	if err != nil {
 		return err
