@@ -15,6 +15,9 @@ var process = struct {
 	applying atomic.Pointer[func(bool)]
 }{epoch: time.Now()}
 
+// StartBegan returns when this process began, and with it any restore and replay.
+func StartBegan() time.Time { return process.epoch }
+
 // LastAdvance returns when a state machine of this process last made progress with the restore or the replay that
 // follows a start. It returns the zero time if none has.
 func LastAdvance() time.Time {

@@ -57,8 +57,9 @@ type Config struct {
 	HandOver *restart.HandOverConfig
 
 	// SyncTimeout is how long clients wait at startup for this member to replicate the cluster's state. The default is
-	// 10 seconds. After that, the member logs a warning and serves its local state. A negative value disables the wait,
-	// for servers that consult the leader before they respond.
+	// 10 seconds, or up to a minute from the start while the replay of its raft log advances. After that, the member
+	// logs a warning and serves its local state. A negative value disables the wait, for servers that consult the leader
+	// before they respond.
 	//
 	// By default, the health route returns 503 until the member has caught up with a leader, however long that takes.
 	// If SyncTimeout is set, the route stops waiting when clients do.

@@ -19,6 +19,7 @@ func (s *Service) CatchUp(ctx context.Context, c *Config) error {
 	if s.caughtUpWithoutFleet {
 		return nil
 	}
+	s.caughtUp = true
 
 	c.Upgrade.Logger = cutoff.Log(c.Upgrade.Logger)
 	dir := Absolute(c.dir())

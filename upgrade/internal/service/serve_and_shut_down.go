@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -57,6 +55,8 @@ type running struct {
 	o        *upgrade.Orchestrator
 	commands *commandSocket // nil with NoSocket
 	warmUp   warmUp
+
+	hold func(context.Context) // returns when clients may be accepted; nil if they need not wait
 }
 
 // Run runs the engine and the servers of app until ctx is done, which counts as a requested shutdown, or until one of
@@ -128,7 +128,9 @@ func (r *running) prepare(ctx context.Context) error {
 	// A cluster member updates its replica first, because other members take it for ready once it serves them. A fleet
 	// member has no replica.
 	if engineConfig.Fleet == nil {
-		c.sync(ctx, engineConfig.Cluster)
+		r.hold = c.sync(ctx, engineConfig.Cluster)
+	} else if r.mayServeOutdated() {
+		r.hold = r.awaitUsableBinary
 	}
 
 	// An application that sets SyncTimeout has chosen to count as healthy even while its replica is behind.
@@ -159,7 +161,7 @@ func (r *running) prepare(ctx context.Context) error {
 // wrapper encloses the earlier ones.
 func (r *running) wrapHooks(engine *upgrade.Config) {
 	c := r.c
-	c.addStartupChecks(engine, r.dir, r.app.Rereads)
+	c.addStartupChecks(engine, r.dir, append(r.app.Rereads, r.rereadPeerFiles))
 	if r.hasHealthRoute.Load() {
 		r.warnBeforeDrain(c, engine)
 	}
@@ -207,20 +209,6 @@ func (r *running) openCommandSocket(ctx context.Context, engine *upgrade.Config)
 		r.commands.accept()
 	}
 	return nil
-}
-
-// sync waits up to SyncTimeout for this member to replicate the cluster's state. The port is already open, so clients,
-// and members that join through this one, queue instead of being refused.
-func (c *Config) sync(ctx context.Context, members cluster.Membership) {
-	timeout := cmp.Or(c.SyncTimeout, defaultTimeout)
-	if timeout < 0 {
-		return
-	}
-	limit, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %v", timeout))
-	defer cancel()
-	if err := members.Sync(limit); err != nil && ctx.Err() == nil {
-		c.Upgrade.Logger.Warn("serving with local state, which may be behind the other members", "because", err)
-	}
 }
 
 // peersOnly is the Authorize function of the peer port. It permits only the routes for members.
@@ -305,7 +293,7 @@ func (r *running) awaitOldProcesses() {
 // begin starts accepting clients, unless the old process of a hand-over serves them while this one warms up. It calls
 // the Serving hook in either case, because the warm-up may depend on it.
 func (r *running) begin(ctx context.Context) error {
-	r.warmUp.begin(ctx, r.c.Upgrade.Ready != nil, r.o.Healthy)
+	r.acceptAfterHold(ctx, func() { r.warmUp.begin(ctx, r.c.Upgrade.Ready != nil, r.o.Healthy) })
 	if r.c.Serving == nil {
 		return nil
 	}

@@ -64,6 +64,20 @@ func (s *Service) servePeers(c *Config, u *upgrade.Config, addr string, given *t
 		return err
 	}
 	u.PeerClient = peerClient(config)
+	s.peerFiles = mtls.OriginOf(given)
+	return nil
+}
+
+// rereadPeerFiles checks the TLS files with which this member reaches the others, as far as the library knows them.
+func (r *running) rereadPeerFiles() error {
+	if r.peerFiles != nil {
+		const anyHost, hasPeers = "", true
+		_, err := r.peerFiles.Reread(anyHost, hasPeers)
+		return err
+	}
+	if members, knowsFiles := r.c.Upgrade.Cluster.(mtls.Rereader); knowsFiles {
+		return members.RereadTLS()
+	}
 	return nil
 }
 

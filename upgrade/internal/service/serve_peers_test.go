@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
@@ -307,5 +310,32 @@ func TestServePeersWarnsOfOwnCertificate(t *testing.T) {
 		if strings.Contains(log.String(), "unknown authority") != c.warns {
 			t.Errorf("%s: log %q", name, &log)
 		}
+	}
+}
+
+func TestRestartRereadsThePeersTLSFiles(t *testing.T) {
+	ca, err := democerts.New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	if err := ca.Write(dir, "m1"); err != nil {
+		t.Fatal(err)
+	}
+	keyFile := filepath.Join(dir, democerts.KeyFile)
+	certs, err := raftnode.LoadTLS(filepath.Join(dir, democerts.CAFile), filepath.Join(dir, democerts.CertFile), keyFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := config(t)
+	s, _ := servePeers(t, c, certs)
+	run(t, s, c, func() error { <-t.Context().Done(); return nil })
+
+	if err := os.Remove(keyFile); err != nil {
+		t.Fatal(err)
+	}
+	_, err = s.Orchestrator().Restart(t.Context(), upgrade.RestartOptions{})
+	if err == nil || !strings.Contains(err.Error(), keyFile) {
+		t.Errorf("got %v, want a refusal that names the key file", err)
 	}
 }

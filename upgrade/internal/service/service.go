@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
@@ -26,6 +27,7 @@ type Service struct {
 	warning        warning
 
 	log                  currentLogger // set by Boot, and again by Run
+	caughtUp             bool          // CatchUp was called with a Fleet
 	caughtUpWithoutFleet bool          // CatchUp was called while Config.Fleet was nil
 
 	refusesOutdated atomic.Bool              // the application has called RefuseOutdated
@@ -35,6 +37,7 @@ type Service struct {
 	starting     bool
 	peerServer   *http.Server // nil without ServePeers; does not change once starting is set
 	peerListener net.Listener // the listener of peerServer
+	peerFiles    *mtls.Loaded // the TLS files of peerServer; nil if they are unknown
 }
 
 // Peers returns the handler for requests from other members. It responds with 503 until this member serves.

@@ -1,0 +1,102 @@
+package daemon
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/fleettest"
+	"github.com/leaderlast/leaderlast/upgrade/restart"
+)
+
+// migrate makes all binaries before 2.0.0 outdated, as a newer member of the fleet would.
+func migrate(t *testing.T, backend *fleettest.Memory) {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), "hello")
+	if err := os.WriteFile(binary, []byte("newer"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	newer, err := upgrade.BootAt(binary, upgrade.Identity{Product: "hello", Version: "2.0.0"}, upgrade.Process{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	fleet := backend.Handle()
+	newer.InFleet(func() upgrade.Fleet { return fleet })
+	if err := newer.NoWayBack(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// An old image that omits CatchUp, or sets Fleet after it, accepts no client while it is outdated.
+func TestOutdatedStartWithoutCatchUp(t *testing.T) {
+	for name, test := range map[string]struct {
+		outdated, catchUpFirst bool
+		wantClient             bool
+	}{
+		"up to date":          {wantClient: true},
+		"outdated":            {outdated: true},
+		"Fleet after CatchUp": {outdated: true, catchUpFirst: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			backend := fleettest.NewMemory(fleettest.MemoryConfig{})
+			s := booted(t)
+			if test.catchUpFirst {
+				if err := s.CatchUp(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			s.Fleet = backend.Handle()
+			if test.outdated {
+				migrate(t, backend)
+			}
+
+			patience := 500 * time.Millisecond
+			if test.wantClient {
+				patience = time.Minute
+			}
+			if got := acceptsClient(t, s, patience); got != test.wantClient {
+				t.Errorf("a client was accepted: %v, want %v", got, test.wantClient)
+			}
+		})
+	}
+}
+
+// acceptsClient runs s, and reports whether it accepts a waiting client in time.
+func acceptsClient(t *testing.T, s *Server, patience time.Duration) bool {
+	t.Helper()
+	var err error
+	s.Sockets, err = restart.New(restart.Config{AcceptWhenReady: true}) // as in Boot
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := s.Sockets.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	accepted := make(chan struct{}, 1)
+	go func() {
+		if conn, err := l.Accept(); err == nil {
+			conn.Close()
+			accepted <- struct{}{}
+			cancel()
+		}
+	}()
+	if err := s.Run(ctx); err != nil {
+		t.Fatal(err)
+	}
+	return len(accepted) > 0
+}
