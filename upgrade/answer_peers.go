@@ -55,6 +55,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	if o.fleet == nil { // the members of a fleet do not report this field
 		report.Uptime = time.Since(o.started.At)
 	}
+	report.BadTLSFiles = o.peers.HasBadTLSFiles(o.c.Cluster)
 	report.Leader, report.Members = o.peers.Leader()
 	report.Room = o.staging.FreeSpace(ctx)
 	report.At = time.Now().UTC()
@@ -119,6 +120,11 @@ func (o *Orchestrator) localReport() PeerReport {
 	for _, failed := range journal.Failed {
 		report.Failed = append(report.Failed, failed.Version)
 	}
+	if o.fleet == nil { // a fleet has the outcomes of its releases instead
+		for _, observer := range journal.Observers {
+			report.Ran = append(report.Ran, observer.Version)
+		}
+	}
 	return report
 }
 
@@ -166,6 +172,9 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 		Traffic:  o.successor.Baseline(q.Baseline),
 		Outage:   int(o.canary.Outage()),
 		Failed:   o.successor.FailedVersions(),
+	}
+	if q.Restart != nil {
+		reply.Objection = o.rolling.Objection(ctx, q.Restart)
 	}
 	if err := o.integrity.Answer(ctx, q, &reply); err != nil {
 		return nil, &Refusal{Kind: Unavailable, Reason: reasons.PeerFailed, Err: err,

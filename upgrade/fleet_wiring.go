@@ -121,6 +121,7 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 		Life:       o.life,
 		Rules:      o.c.rules(),
 		Check:      o.Check,
+		Objection:  o.rolling.Objection,
 		EndBake:    o.bake.End,
 		FromFeed:   o.feed.Archive,
 		Detours:    o.feed.Detours,

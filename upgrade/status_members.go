@@ -75,6 +75,7 @@ func (o *Orchestrator) addOwnDetails(ctx context.Context, v *decide.View, member
 		member.AtPath = o.binaries.AtPath(ctx)
 		member.Damaged = v.Local.Standing.Damaged
 		member.Restore = o.integrity.Restore()
+		member.BadTLSFiles = o.peers.HasBadTLSFiles(o.c.Cluster)
 	}
 }
 
@@ -88,6 +89,7 @@ func addReportedDetails(v *decide.View, member *StatusMember, report *PeerReport
 		member.AtPath = report.AtPath
 		member.Damaged = report.Damaged
 		member.Restore = report.Restore
+		member.BadTLSFiles = report.BadTLSFiles
 	}
 }
 

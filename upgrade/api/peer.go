@@ -73,6 +73,8 @@ type PeerReport struct {
 	Floor uint64 `json:"floor,omitempty"`
 	// Failed lists the versions that were rolled back on the member's machine.
 	Failed []string `json:"failed,omitempty"`
+	// Ran lists the last versions from which the member's machine has begun an upgrade or rollback.
+	Ran []string `json:"ran,omitempty"`
 	// Bake is the state of the member's monitoring after an upgrade, if any.
 	Bake *StatusBake `json:"bake,omitempty"`
 	// Observation is as in [StatusMember].
@@ -88,6 +90,9 @@ type PeerReport struct {
 	Damaged string `json:"damaged,omitempty"`
 	// Restore is the result of restoring raft snapshots. See [StatusMember.Restore].
 	Restore string `json:"snapshot_restore,omitempty"`
+
+	// BadTLSFiles is as in [StatusMember].
+	BadTLSFiles bool `json:"bad_tls_files,omitempty"`
 
 	// ReadyTimedOut is true if the Ready hook has not returned in time, as opposed to having returned an error.
 	ReadyTimedOut bool `json:"ready_timed_out,omitempty"`

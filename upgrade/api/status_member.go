@@ -66,6 +66,10 @@ type StatusMember struct {
 	// returned an error for one. It is "" otherwise, and during a run.
 	Restore string `json:"snapshot_restore,omitempty"`
 
+	// BadTLSFiles reports that the member could not start or rejoin with its TLS files as they are now. It is known for
+	// the files of raftcluster.NewTransport and raftnode.LoadTLS, and is false during a run.
+	BadTLSFiles bool `json:"bad_tls_files,omitempty"`
+
 	// Turn holds the timestamps of the member's part in this run. It is nil before that begins and, with more than
 	// 1,000 members, also after it ends.
 	Turn *StatusTurn `json:"turn,omitempty"`

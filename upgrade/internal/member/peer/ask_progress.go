@@ -37,6 +37,8 @@ type Question struct {
 	Results bool `json:"results,omitempty"` // asks for Reply.Results
 
 	OutvotedBy []string `json:"outvoted_by,omitempty"` // a majority, whose checksum differs from the receiver's
+
+	Restart *tracking.Restart `json:"restart,omitempty"` // asks for the receiver's Objection to this rolling restart
 }
 
 // A Reply answers a Question.
@@ -57,6 +59,8 @@ type Reply struct {
 	Traffic *journal.LeaderBaseline `json:"traffic,omitempty"` // see Question.Baseline
 
 	Outage int `json:"outage,omitempty"` // a rule.Verdict; see canary.Analyzer.Outage
+
+	Objection *Objection `json:"objection,omitempty"` // see Question.Restart
 
 	Member  cluster.Member `json:"-"`
 	Unknown bool           `json:"-"` // the member does not support questions; only Boot and Version are set

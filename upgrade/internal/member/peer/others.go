@@ -29,6 +29,8 @@ type Others struct {
 	relay  Relay // nil unless members cannot reach each other
 	log    Logger
 	leader atomic.Pointer[leader] // the last observed leader; may be nil
+
+	tlsFiles ownTLSFiles
 }
 
 // NewOthers returns the Others of the member self. relay may be nil.

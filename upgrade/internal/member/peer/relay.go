@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -13,14 +14,16 @@ import (
 type Relay interface {
 	Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport
 	Check(ctx context.Context, members []cluster.Member, opt api.CheckOptions) map[string]Answer
+	CheckRestart(ctx context.Context, members []cluster.Member, want *tracking.Restart) map[string]Answer
 	EndBake(ctx context.Context, members []cluster.Member) map[string]Answer
 	NudgeAll()
 }
 
 // An Answer is a member's response to a request through a Relay.
 type Answer struct {
-	Report api.CheckReport `json:"report,omitzero"`
-	Error  string          `json:"error,omitempty"`
+	Report    api.CheckReport `json:"report,omitzero"`
+	Objection *Objection      `json:"objection,omitempty"`
+	Error     string          `json:"error,omitempty"`
 }
 
 // Relayed reports whether requests to other members go through the shared database, as in a fleet, instead of over

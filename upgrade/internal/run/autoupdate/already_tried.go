@@ -36,6 +36,21 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 	}
 	s.addFleetRollbacks()
 	s.addUnstaged()
+	s.addForgottenReleases()
+}
+
+// addForgottenReleases adds the releases that members have run and left again, although the record shows nothing of
+// that, as after the restore of a raft backup. A fleet has addFleetRollbacks for this.
+func (s *survey) addForgottenReleases() {
+	for _, answer := range s.answers {
+		for _, version := range answer.Ran {
+			release := s.feed.Find(version)
+			wasLeft := release != nil && s.isUpgrade(*release) && !slices.Contains(s.versions, release.Version)
+			if wasLeft && s.tried[release.Version] == "" {
+				s.tried[release.Version] = "has run here before"
+			}
+		}
+	}
 }
 
 // withLatestEnding returns history, newest first, including the run that has just ended. The stored history may lack

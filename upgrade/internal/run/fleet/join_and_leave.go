@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
@@ -53,6 +54,7 @@ type Parts struct {
 	FeedState  func() api.PeerFeed                        // the feed's part of that report, without I/O
 	AtPath     func(context.Context) string               // see api.PeerReport.AtPath
 	Check      func(context.Context, api.CheckOptions) (api.CheckReport, error)
+	Objection  func(context.Context, *tracking.Restart) *peer.Objection
 	EndBake    func() error
 	Reread     func() // makes the engine read the record again
 

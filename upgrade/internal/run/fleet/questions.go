@@ -28,6 +28,8 @@ type question struct {
 	By    string            `json:"by"`
 	At    time.Time         `json:"at"`
 	Check *api.CheckOptions `json:"check,omitempty"`
+	// Restart is a rolling restart that is about to begin.
+	Restart *tracking.Restart `json:"restart,omitempty"`
 	// EndBake is the run whose bake time is to end.
 	EndBake string `json:"end_bake,omitempty"`
 }
@@ -43,6 +45,13 @@ type answer struct {
 // Check asks the other members to run their checks, and returns the answers by ID. It implements peer.Relay.
 func (m *Member) Check(ctx context.Context, members []cluster.Member, opt api.CheckOptions) map[string]peer.Answer {
 	return m.ask(ctx, members, question{Check: &opt})
+}
+
+// CheckRestart asks the other members for their objections to want, and returns the answers by ID. It implements
+// peer.Relay.
+func (m *Member) CheckRestart(ctx context.Context, members []cluster.Member,
+	want *tracking.Restart) map[string]peer.Answer {
+	return m.ask(ctx, members, question{Restart: want})
 }
 
 // EndBake asks the other members to end their bake time, and returns the answers by ID. It implements peer.Relay.
@@ -187,6 +196,8 @@ func (m *Member) answer(ctx context.Context, q question) {
 
 		// The reply carries only the results, without the report's description of the cluster and the release.
 		reply.Report = api.CheckReport{Ready: report.Ready, Checks: report.Checks, Rollback: report.Rollback}
+	case q.Restart != nil:
+		reply.Objection = m.Objection(ctx, q.Restart)
 	case q.EndBake != "":
 		// q.EndBake names a run. This member ends its bake time, and answers, only if it knows that run to be current.
 		run, readErr := m.Record.Run(ctx)

@@ -54,7 +54,7 @@ func TestLostCapabilities(t *testing.T) {
 		f.wantSetcap(RefusedFor(t, f.request(RestartOptions{}), reasons.PrerequisiteFailed).Remedy, lowPorts, "m1")
 
 		f.setcap(lowPorts, "m1", "m3")
-		f.wantSetcap(f.restart(RestartOptions{}, reasons.PrerequisiteFailed, lost).Do, lowPorts, "m2")
+		f.wantSetcap(f.refused(RestartOptions{}, reasons.PrerequisiteFailed, lost).Remedy, lowPorts, "m2")
 		wantOrder(f.Cluster, "")
 
 		f.setcap(lowPorts, "m2")
@@ -62,12 +62,12 @@ func TestLostCapabilities(t *testing.T) {
 	})
 	withCapability(t, "the same package again", user, func(t *testing.T, f packages) {
 		f.install("1.0.0", "m2")
-		f.restart(RestartOptions{}, reasons.PrerequisiteFailed, lost)
+		f.refused(RestartOptions{}, reasons.PrerequisiteFailed, lost)
 	})
 	withCapability(t, "a plain restart", user, func(t *testing.T, f packages) {
 		f.setcap("cap_net_bind_service=p", "m2")
-		begin(t, f.At("m1"), "m2")
-		f.wantSetcap(ends(t, f.run, reasons.PrerequisiteFailed, lost).Do, lowPorts, "m2")
+		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Members: []string{"m2"}})
+		f.wantSetcap(RefusedFor(t, err, reasons.PrerequisiteFailed).Remedy, lowPorts, "m2")
 	})
 	withCapability(t, "an upgrade", user, func(t *testing.T, f packages) {
 		f.reboot("", "m1", "m2", "m3")

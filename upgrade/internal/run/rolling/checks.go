@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -52,7 +53,36 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 			return err
 		}
 	}
-	return r.checkSelfNamingHolders(ctx, v, want)
+	if err := r.checkSelfNamingHolders(ctx, v, want); err != nil {
+		return err
+	}
+
+	if want.Drain { // it concerns one member, which checks itself in its turn
+		return nil
+	}
+	member, no := r.c.Peers.CheckRestart(ctx, v.Members, want)
+	if no == nil {
+		return nil
+	}
+	return &api.Refusal{Kind: no.Kind, Reason: no.Reason, Member: member, Checks: no.Checks,
+		Message: no.Message + r.describeHolders(ctx, *v, no.File, member), Remedy: no.Remedy}
+}
+
+// Objection returns why this member could not start again in the restart want, which another member is about to begin.
+// It returns nil if it could, or cannot tell.
+func (r *Restarter) Objection(ctx context.Context, want *tracking.Restart) *peer.Objection {
+	if !includes(want, r.c.Self) || r.c.BeforeStart {
+		return nil
+	}
+
+	var file decide.InstalledFile
+	err := r.checkSelf(cutoff.Restart(ctx, want.ID), true, want, &file)
+	var no *api.Refusal
+	if !errors.As(err, &no) || no.Kind == api.Unavailable || ctx.Err() != nil {
+		return nil
+	}
+	return &peer.Objection{Kind: no.Kind, Reason: no.Reason, Checks: no.Checks,
+		Message: no.Message, Remedy: no.Remedy, File: file.Digest}
 }
 
 // needsOthersReady reports whether the members outside the restart want must be ready. That is so if it stops a ready

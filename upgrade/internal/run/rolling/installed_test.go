@@ -77,6 +77,16 @@ func (f packages) restart(opt RestartOptions, reason, text string) *tracking.Res
 	return ends(f.T, f.run, reason, text)
 }
 
+// refused checks that the restart does not begin, and that its refusal contains text.
+func (f packages) refused(opt RestartOptions, reason, text string) *Refusal {
+	f.T.Helper()
+	no := RefusedFor(f.T, f.request(opt), reason)
+	if !strings.Contains(no.Message, text) {
+		f.T.Errorf("want %q in %q", text, no.Message)
+	}
+	return no
+}
+
 // wantStatus checks the state, and the commands among the next steps.
 func (f packages) wantStatus(state situation.State, commands string) {
 	f.T.Helper()
@@ -209,10 +219,9 @@ func TestBadPackage(t *testing.T) {
 			f.install("1.1.0")
 			f.Machines["m2"].ReplaceFile("kvd", c.file)
 			f.Machines["m3"].ReplaceFile("kvd", c.file)
-			if r := f.restart(RestartOptions{}, c.reason, c.text); !strings.HasSuffix(r.Result, "installed on m2 m3") {
-				t.Error(r.Result)
+			if no := f.refused(RestartOptions{}, c.reason, c.text); !strings.HasSuffix(no.Message, "installed on m2 m3") {
+				t.Error(no)
 			}
-			f.wantStatus(situation.StateFailed, "unstage")
 			f.Machines["m1"].ReplaceFile("kvd", c.file)
 			if no := RefusedFor(t, f.request(RestartOptions{}), c.reason); !strings.HasSuffix(no.Message, "m1 m2 m3") {
 				t.Error(no)
@@ -228,6 +237,7 @@ func TestBadPackage(t *testing.T) {
 			f.install("1.1.0")
 			f.Once(inState("m2", tracking.Prepared), func() { f.install("1.20.0", "m2") })
 			f.restart(RestartOptions{}, reasons.WrongDigest, "changed since it was probed")
+			f.wantStatus(situation.StateFailed, "unstage")
 			wantOrder(f.Cluster, "")
 		})
 	}
@@ -292,7 +302,7 @@ func TestBadPackage(t *testing.T) {
 			if f.install("1.0.0"); bars == nil {
 				f.restart(RestartOptions{AllowDowngrade: true}, "", "restarted 1 of 3")
 			} else {
-				f.restart(RestartOptions{AllowDowngrade: true}, reasons.DataNotReadable, "m2 was not restarted")
+				f.refused(RestartOptions{AllowDowngrade: true}, reasons.DataNotReadable, "on m2")
 			}
 			f.install("1.1.1")
 			f.restart(RestartOptions{}, "", "restarted 3 of 3")

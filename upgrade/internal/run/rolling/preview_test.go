@@ -63,7 +63,7 @@ func TestPreviewOfGoodPackage(t *testing.T) {
 	})
 }
 
-// The preview names the reason with which the restart then fails.
+// The preview names the reason for which the restart is then refused.
 func TestPreviewOfBadPackage(t *testing.T) {
 	good := Script("1.1.0")
 	tests := map[string]struct{ file, reason string }{
@@ -82,7 +82,7 @@ func TestPreviewOfBadPackage(t *testing.T) {
 			if !slices.ContainsFunc(unprobed.Checks, unchecked) {
 				t.Errorf("without a probe, m2 must be unchecked: %+v", unprobed.Checks)
 			}
-			f.restart(RestartOptions{}, tc.reason, "")
+			f.refused(RestartOptions{}, tc.reason, "")
 		})
 	}
 }

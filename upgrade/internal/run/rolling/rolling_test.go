@@ -114,7 +114,9 @@ func TestRestart(t *testing.T) {
 		begin(t, f.At("m3"))
 		r := ends(t, run, "", "restarted 3 of 3 members")
 		wantOrder(f, "m2 m3 m1")
-		want := "m3:startable m2:startable m2:drain m2:stop m3:startable m3:drain m3:stop m1:startable m1:drain m1:stop"
+		slices.Sort(calls[1:3]) // the other members are asked at once
+		want := "m3:startable m1:startable m2:startable " +
+			"m2:startable m2:drain m2:stop m3:startable m3:drain m3:stop m1:startable m1:drain m1:stop"
 		if got, took := strings.Join(calls, " "), r.Ended.Sub(r.Started); got != want || took < 30*time.Second {
 			t.Errorf("%s, in %v", got, took)
 		}
@@ -250,8 +252,15 @@ func TestBadSetting(t *testing.T) {
 		old, next                     func(*Config) // edit the first process of m2, and the later ones
 		away                          time.Duration
 	}{
-		{name: "Startable", reason: reasons.PrerequisiteFailed, text: "app.conf:3",
-			old: func(c *Config) { c.Startable = func(context.Context) error { return bad } }},
+		{name: "edited before its turn", reason: reasons.PrerequisiteFailed, text: "app.conf:3", old: func(c *Config) {
+			var asked atomic.Bool
+			c.Startable = func(context.Context) error {
+				if asked.Swap(true) {
+					return bad
+				}
+				return nil
+			}
+		}},
 		{name: "edited during the drain", reason: reasons.PrerequisiteFailed, text: "keeps running", old: func(c *Config) {
 			var err error
 			c.Startable = func(context.Context) error { return err }

@@ -338,6 +338,10 @@ func (m *moment) judgeFiles(member *api.StatusMember) {
 			"A member cannot rejoin with an expired certificate")
 	}
 
+	if member.BadTLSFiles {
+		m.report(member, Noted, Warning, "could not restart with its TLS files", "Run check for the details")
+	}
+
 	if data := member.Data; data != nil && data.Outcome != "" && data.Outcome != tracking.DataKept {
 		m.report(member, TopicData, Warning, "has rolled back, and its data is "+data.Outcome, data.Text)
 	}

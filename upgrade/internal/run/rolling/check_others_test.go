@@ -1,0 +1,83 @@
+package rolling_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+)
+
+func unstartable(context.Context) error { return errors.New("app.conf:3: unknown key") }
+
+func TestLaterMemberRefusesTheRestart(t *testing.T) {
+	breakM3 := func(c *Config) {
+		if c.Cluster.Self() == "m3" {
+			c.Startable = unstartable
+		}
+	}
+
+	InBubble(t, "in a cluster", func(t *testing.T) {
+		f, run := three(t, breakM3)
+		_, err := f.At("m1").Restart(t.Context(), RestartOptions{})
+		no := RefusedFor(t, err, reasons.PrerequisiteFailed)
+		if no.Member != "m3" || !strings.Contains(no.Message, "app.conf:3") || run().Restart != nil {
+			t.Errorf("got %v, and the restart %+v", no, run().Restart)
+		}
+	})
+	InBubble(t, "in a fleet", func(t *testing.T) {
+		fleet := NewServers(t, func(id string, c *Config) {
+			if id == "c" {
+				c.Startable = unstartable
+			}
+		}, "a", "b", "c")
+		time.Sleep(time.Minute)
+		_, err := fleet.At("a").Restart(t.Context(), RestartOptions{})
+		if no := RefusedFor(t, err, reasons.PrerequisiteFailed); no.Member != "c" {
+			t.Errorf("got %v, want a refusal by c", no)
+		}
+	})
+	InBubble(t, "not if it is left out", func(t *testing.T) {
+		f, run := three(t, breakM3)
+		begin(t, f.At("m1"), "m1", "m2")
+		ends(t, run, "", "2 of 2")
+	})
+	InBubble(t, "nor if the check is skipped", func(t *testing.T) {
+		f, run := three(t, breakM3)
+		_, err := f.At("m1").Restart(t.Context(), RestartOptions{Skip: []string{api.CheckNextStart}})
+		f.Must(err)
+		ends(t, run, "", "3 of 3")
+	})
+}
+
+// withBadFiles is a membership whose TLS files are half replaced.
+type withBadFiles struct{ cluster.Membership }
+
+func (withBadFiles) RereadTLS() error { return errors.New("key.pem does not match cert.pem") }
+
+func TestStatusShowsBadTLSFiles(t *testing.T) {
+	InBubble(t, "on this member and on another", func(t *testing.T) {
+		f, _ := three(t, func(c *Config) {
+			if c.Cluster.Self() == "m2" {
+				c.Cluster = withBadFiles{c.Cluster}
+			}
+		})
+		time.Sleep(time.Minute)
+
+		for _, asked := range []string{"m1", "m2"} {
+			status, err := f.At(asked).Status(t.Context())
+			f.Must(err)
+			troubles := situation.Troubles(&status, time.Now())
+			if len(troubles) != 1 || troubles[0].Member.ID != "m2" || !strings.Contains(troubles[0].Headline, "TLS files") {
+				t.Errorf("%s reports %+v", asked, troubles)
+			}
+		}
+	})
+}
