@@ -68,9 +68,13 @@ func (c *Config) warnOfLocalState(cause error) {
 	c.Upgrade.Logger.Warn("serving with local state, which may be behind the other members", "because", cause)
 }
 
-// mayServeOutdated reports whether nothing else keeps this fleet member from serving with an outdated binary.
-func (r *running) mayServeOutdated() bool {
-	return !r.caughtUp && !r.refusesOutdated.Load() && r.c.Started.UpgradedFrom == ""
+// holdWhileOutdated makes the clients of a fleet member wait, if nothing else keeps an old image from serving them.
+func (r *running) holdWhileOutdated() {
+	knownUsable := r.caughtUp || r.c.Started.UpgradedFrom != ""
+	refusesRequests := r.refusesOutdated.Load() || r.c.control().ServesHTTP()
+	if !knownUsable && !refusesRequests {
+		r.hold = r.awaitUsableBinary
+	}
 }
 
 // awaitUsableBinary returns once this fleet member is not known to be outdated, or ctx is done. An outdated one installs

@@ -129,8 +129,6 @@ func (r *running) prepare(ctx context.Context) error {
 	// member has no replica.
 	if engineConfig.Fleet == nil {
 		r.hold = c.sync(ctx, engineConfig.Cluster)
-	} else if r.mayServeOutdated() {
-		r.hold = r.awaitUsableBinary
 	}
 
 	// An application that sets SyncTimeout has chosen to count as healthy even while its replica is behind.
@@ -153,6 +151,7 @@ func (r *running) prepare(ctx context.Context) error {
 	}
 	if engineConfig.Fleet != nil {
 		r.refuseOutdatedByDefault()
+		r.holdWhileOutdated()
 	}
 	return nil
 }
