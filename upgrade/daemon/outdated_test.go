@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // migrate makes all binaries before 2.0.0 outdated, as a newer member of the fleet would.
@@ -99,4 +101,32 @@ func acceptsClient(t *testing.T, s *Server, patience time.Duration) bool {
 		t.Fatal(err)
 	}
 	return len(accepted) > 0
+}
+
+// The operator needs the commands most while a member is outdated.
+func TestOutdatedMemberTakesCommands(t *testing.T) {
+	backend := fleettest.NewMemory(fleettest.MemoryConfig{})
+	s := booted(t)
+	s.Fleet = backend.Handle()
+	migrate(t, backend)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var output bytes.Buffer
+	s.Serving = func() error {
+		go func() {
+			defer cancel()
+			history := s.Command()
+			history.SetOut(&output)
+			history.SetErr(&output)
+			history.SetArgs([]string{"history", "--timeout", "20s"})
+			if code := upgradecmd.Execute(ctx, history); code != 0 {
+				t.Errorf("the command has exited with %d: %s", code, &output)
+			}
+		}()
+		return nil
+	}
+	if err := s.Run(ctx); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -65,7 +66,7 @@ func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir str
 	if err != nil {
 		return nil, err
 	}
-	srv := &http.Server{Handler: holdUntil(serving, api), ReadHeaderTimeout: 5 * time.Second}
+	srv := &http.Server{Handler: traffic.Internal{Handler: holdUntil(serving, api)}, ReadHeaderTimeout: 5 * time.Second}
 	c := &commandSocket{Server: srv, config: config, restarts: &s.restarts, dir: dir, early: early, serving: serving}
 	return c, config.Sockets.Attach(c.Server)
 }
