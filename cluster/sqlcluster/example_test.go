@@ -40,7 +40,7 @@ func Example() {
 	db.SetMaxOpenConns(10)
 	self.Upgrade.Ready = db.PingContext
 
-	srv := &http.Server{Addr: ":8080", Handler: self.RefuseOutdated(newRouter(db))}
+	srv := &http.Server{Addr: ":8080", Handler: newRouter(db)}
 	if err := self.ListenAndServe(srv); err != nil {
 		log.Fatal(err)
 	}
