@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
 // openPortVariable is the environment variable that stands for TransportConfig.AllowOpenPort.
@@ -62,5 +60,5 @@ func isNewMember(logs raft.LogStore, stable raft.StableStore, snapshots raft.Sna
 
 // isOn reports whether value, that of an environment variable, clearly means yes.
 func isOn(value string) bool {
-	return slices.Contains([]string{"1", "true", "yes", "on"}, strings.ToLower(plaintext.Value(value)))
+	return slices.Contains([]string{"1", "true", "yes", "on"}, strings.ToLower(strings.TrimSpace(value)))
 }

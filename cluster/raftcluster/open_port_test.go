@@ -2,18 +2,31 @@ package raftcluster
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
 // A storeOnDisk stands in for a log and stable store on disk.
 type storeOnDisk struct{ *raft.InmemStore }
+
+// warnings is a Logger that collects the warnings about a port.
+type warnings struct {
+	nopLogger
+	strings.Builder
+}
+
+func (w *warnings) Warn(msg string, args ...any) {
+	if slices.Contains(args, any("address")) {
+		fmt.Fprintln(w, msg, args)
+	}
+}
 
 func TestOpenPortOfANewMember(t *testing.T) {
 	const port = "192.0.2.1:7000"
@@ -38,13 +51,13 @@ func TestOpenPortOfANewMember(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(openPortVariable, test.variable)
-			var logged strings.Builder
-			test.config.Network.Logger = hclog.New(&hclog.LoggerOptions{Output: &logged})
 			transport, err := NewTransport("127.0.0.1:0", nil, test.config)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer transport.Close()
+			var logged warnings
+			transport.log = &logged
 			transport.toMembers.(members).s.exposure.openAt(bound{addr: port}.Addr())
 
 			memory := raft.NewInmemStore()
