@@ -118,8 +118,8 @@ func TestRollingRestart(t *testing.T) {
 	for name, bad := range map[string]string{democerts.KeyFile: string(oldKey), "data/users": "no password"} {
 		n := c.nodes[1] // the member that is asked has good files
 		good := c.edit(n, name, bad)
-		if out := c.run(upgradecmd.CodeFailed, m1, "restart", n.id, "--yes", "--watch"); !strings.Contains(out, name) {
-			t.Errorf("the result does not name %s", name)
+		if out := c.run(upgradecmd.CodeRefused, m1, "restart", n.id, "--yes", "--watch"); !strings.Contains(out, name) {
+			t.Errorf("the refusal does not name %s", name)
 		}
 		c.edit(n, name, good)
 	}

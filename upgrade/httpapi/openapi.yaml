@@ -1158,6 +1158,8 @@ components:
         old_processes: { $ref: "#/components/schemas/OldProcesses" }
         damaged: { type: string, description: As in the status }
         snapshot_restore: { type: string, description: As in the status }
+        bad_tls_files: { type: boolean, description: As in the status }
+        ran: { $ref: "#/components/schemas/Texts" }
         feed:
           type: object
           properties:
@@ -1602,4 +1604,5 @@ components:
         old_processes: { $ref: "#/components/schemas/OldProcesses" }
         damaged: { type: string, description: Why its replica may differ from the others }
         snapshot_restore: { type: string, description: "ok or failed, if its process has restored a raft snapshot or tried to" }
+        bad_tls_files: { type: boolean, description: It could not start or rejoin with its TLS files as they are now }
         data: { $ref: "#/components/schemas/Data" }

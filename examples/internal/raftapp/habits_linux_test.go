@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 var habits = []string{
@@ -51,7 +52,7 @@ func TestIdenticalCode(t *testing.T) {
 	all.run(t, "database", "large-state", "scheduler")
 }
 
-// No habit makes a rollback to identical code look like a loss of writes, with or without a checksum.
+// No habit keeps a rollback to identical code from finishing, with or without a checksum.
 func TestRollbackToIdenticalCode(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	upAndBack := func(c *cluster) {
@@ -66,11 +67,23 @@ func TestRollbackToIdenticalCode(t *testing.T) {
 		}
 	}
 
-	all := cases{"database": with(upAndBack, join(onDisk, replayFails, duplicates, noChecksum))}
+	// Without a checksum, only an operator can know that the errors of a replay are harmless.
+	backWithResume := func(c *cluster) {
+		c.upgrade()
+		c.expectOutcome(finished)
+		c.first.Expect(c.first.Upgrade("rollback", "--yes", "--watch"))(upgradecmd.CodeAlarm)
+		c.command("resume")
+		c.expectOutcome(rolledBack)
+		c.expectReplicas(oldVersion)
+		c.expectSeverityOK()
+	}
+
+	all := cases{"database": with(backWithResume, join(onDisk, replayFails, duplicates, noChecksum))}
 	for _, habit := range habits {
 		all[habit] = with(upAndBack, habit)
 		all[join(habit, noChecksum)] = with(upAndBack, join(habit, noChecksum))
 	}
+	all[join(replayFails, noChecksum)] = with(backWithResume, join(replayFails, noChecksum))
 	all.run(t, "database")
 }
 
@@ -104,16 +117,6 @@ func TestBadReplica(t *testing.T) {
 			c.Error("an intact replica is reported as damaged")
 		}
 	}
-	failsAsLeader := func(c *cluster) { // both followers pass, and must have taken no snapshot when they roll back
-		c.expectLeaderFailed()
-		c.expectReplicas(oldVersion)
-	}
-	unseen := func(c *cluster) { // see "What it cannot see" in docs/reference/cluster-trials.md
-		c.expectOutcome(finished)
-		if c.clients.stop(); c.differences(c.members...) == "" {
-			c.Error("the release has lost no write")
-		}
-	}
 	all := cases{}
 	for switches, expect := range map[string]func(*cluster){
 		plain: healed, onDisk: healed, replaySkipped: damaged, replayFails: damaged, duplicates: healed, inStruct: healed,
@@ -122,8 +125,8 @@ func TestBadReplica(t *testing.T) {
 
 		join(onDisk, replaySkipped):                        damaged,
 		join(onDisk, replaySkipped, noChecksum):            damaged,
-		join(inStruct, noChecksum, snapshots, writeOnly):   failsAsLeader,
-		join(inStruct, noChecksum, rejectsSome, writeOnly): unseen,
+		join(inStruct, noChecksum, snapshots, writeOnly):   healed,
+		join(inStruct, noChecksum, rejectsSome, writeOnly): healed,
 	} {
 		all[switches] = func(t *testing.T) {
 			if !strings.Contains(switches, rejectsSome) {

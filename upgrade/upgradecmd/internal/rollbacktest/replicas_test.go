@@ -259,17 +259,18 @@ func TestAutomaticRollbackReportsLostWrites(t *testing.T) {
 	})
 }
 
-func TestRollbackOfAnUnfinishedUpgradeReportsLostWrites(t *testing.T) {
+func TestRollbackOfAnUnfinishedUpgradeIsHeld(t *testing.T) {
 	k := new(newKind)
 	play(t, onlyRaft, k.app(summed), func(s *scene) {
 		s.cancelInLeadersTrial()
 		k.write(s)
 
-		s.run("rollback --watch")
-		s.wantVersions("1.0.0")
+		s.want(alarm, "rollback --watch", "or it has healed")
 		s.after(time.Minute)
-		s.want(alarm, "status --exit-code", "severity=critical")
+		s.wantVersions("1.0.0 1.1.0 1.0.0")
 
+		s.run("cancel")
+		s.want(alarm, "status --exit-code", "severity=critical")
 		s.follow("FILE", "1.2.0")
 		s.wantHealthy("1.2.0")
 	})
