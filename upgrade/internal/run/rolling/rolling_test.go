@@ -238,7 +238,7 @@ func TestRestart(t *testing.T) {
 		before := stored(f)
 		cuts.Store(2)
 		begin(t, f.At("m1"), "m3")
-		if c := ends(t, run, "", "").Cut; c == nil || c.Jobs || c.Total != 2 {
+		if c := ends(t, run, "", "").Cut; c == nil || !c.Jobs || c.Total != 2 {
 			t.Errorf("%+v", c)
 		}
 		wantStored(f, before)
