@@ -207,6 +207,9 @@ func (s *session) putBackRemedy(obstacle *putback.Obstacle) string {
 		return "nothing if the server is running; otherwise check its log. To go further back, name the version with --to"
 	case putback.NoCopy, putback.DataReplicated:
 		return "roll back without --" + restoreFlag + ", or restore a backup"
+	case putback.Unvouched:
+		return "if the previous version can read the database, move that copy away and repeat the command. " +
+			"Otherwise restore the copy, which sets later writes aside:  " + s.putBackAgain("--"+restoreFlag)
 	case putback.NoPrevious:
 		return "install a release that works; if the server does not respond, " + manually
 	}

@@ -93,7 +93,7 @@ func (c *clustered) startStopped() error {
 
 // upgrade installs the new version under traffic, or resumes the paused first upgrade.
 func (c *clustered) upgrade() error {
-	commands := [][]string{{"stage", "--yes", c.release}, {"start", "--yes"}}
+	commands := [][]string{append([]string{"stage", "--yes", c.release}, c.upgradeFlags...), {"start", "--yes"}}
 	if c.mixed {
 		c.mixed, commands = false, [][]string{{"resume"}}
 	}
@@ -107,7 +107,9 @@ func (c *clustered) upgrade() error {
 // upgrade's ID first, so that this rollback is not mistaken for an automatic one.
 func (c *clustered) rollBack() error {
 	c.undone = c.status.Run.ID
-	rollback := []string{"rollback", "--yes", "--watch=false"} // run waits, and explains a failure better
+
+	// The command need not wait: run does, and explains a failure better.
+	rollback := append([]string{"rollback", "--yes", "--watch=false"}, c.rollbackFlags...)
 	if err := c.serving(func() error { return c.run(c.finished, rollback) }); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (c *clustered) mix() {
 	c.step(oldLeaderStep, failsAsFollower, func() error {
 		paused := func() bool { return c.status.Paused != nil && c.expectOldMembers(1) == nil && !c.anyOnTrial() }
 		return c.serving(func() error {
-			return c.run(paused, []string{"stage", "--yes", c.release},
+			return c.run(paused, append([]string{"stage", "--yes", c.release}, c.upgradeFlags...),
 				[]string{"start", "--yes", "--pause-after", strconv.Itoa(c.Members - 1)})
 		})
 	}, func(step string) error { return c.verifyUnder(step, false) })

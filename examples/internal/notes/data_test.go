@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// After a local rollback, the operator can still choose to restore the data copy, also with the rollback command.
+// Without a hook, a failed trial restores the copy. After a requested rollback, the operator can still choose to.
 func TestCopyAfterLocalRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -24,9 +24,13 @@ func TestCopyAfterLocalRollback(t *testing.T) {
 	s.install(s.Tool)
 	s.add()
 	s.describe("1.1.0", 2, "crashes")
-	s.ends(upgradecmd.CodeFailed, []string{"--yes", s.archive(s.Tool, 1)},
-		"were changed by 1.1.0, and not checked", "--restore-data")
-	s.ends(0, []string{"history", "-o", "json"}, `"outcome": "unchecked"`)
+	s.ends(upgradecmd.CodeFailed, []string{"--yes", s.archive(s.Tool, 1)}, "restored from the copy", "later writes are in")
+	s.ends(0, []string{"history", "-o", "json"}, `"outcome": "replaced"`)
+	s.serves("1.0.0 1")
+
+	s.describe("1.2.0", 2, "")
+	s.ok("--yes", s.archive(s.Tool, 2))
+	s.ends(0, []string{"rollback", "--yes", "--watch"}, "were changed by 1.2.0, and not checked")
 	s.ends(upgradecmd.CodeUsage, []string{"rollback", "--restore-data"}, "notes.db.saved.1.0.0.", "last written")
 	s.serves("1.0.0 cannot read them")
 	s.ends(0, []string{"rollback", "--restore-data", "--yes"}, "later writes are in")
