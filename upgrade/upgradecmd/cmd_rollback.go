@@ -27,8 +27,10 @@ time, to undo a rollback, or to go to a newer version, name the destination with
 --to. Members that cannot roll back are reported first; --forget excludes them.
 After a bad release was replaced, --to also reaches the last good one.
 
-The restored version is observed. If it fails every request, or loses writes in
-a cluster, an alarm is raised and may hold the run; the exit code is then 27.
+The restored version is observed. If it fails every request, an alarm is raised
+and may hold the run; the exit code is then 27. In a raft cluster, so does a log
+entry that it rejects and another member has applied, or a different checksum.
+Without a checksum, entries that it skips silently are lost unnoticed.
 
 A fleet (replicas that share a database) returns to the release that it last
 ran, and reinstalls it on members that lack the binary. The command fails if a
