@@ -7,6 +7,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
@@ -18,6 +20,11 @@ func prepareDatabasesAtProbe(id Identity, newReplacer func(Program) Replacer) {
 	preview, listed := guard.PreviewBoot(guard.Identity(id))
 	if !listed {
 		return
+	}
+
+	// What this binary logs about the databases is no output of the one that has failed.
+	if preview.PutBackFrom != "" {
+		crashlog.Trace{Program: binfile.Program{Path: preview.Program}, Run: preview.Journal.Run}.End()
 	}
 
 	err := prepareDatabases(id.Version, &preview)

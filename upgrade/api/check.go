@@ -83,6 +83,9 @@ const (
 	CheckSnapshotTrial = "snapshot-trial"
 )
 
+// CheckDataHook is the ID of the check that a hook can vouch for the application's databases after a rollback.
+const CheckDataHook = "data-hook"
+
 // CheckDataReadable is the ID to list among the skipped checks of a rollback, to confirm that its target can read a
 // database for which no hook vouches. No [Check] has this ID.
 const CheckDataReadable = "data-readable"

@@ -153,7 +153,10 @@ func TestFailedTrialRestoresADatabaseWithoutAHook(t *testing.T) {
 		t.Errorf("the store of raft counts as a database: %s", refusal)
 	}
 
-	s.ends(upgradecmd.CodeFailed, upgradeAnyway, "restored from the copy", "accounts.aside.")
+	result := s.ends(upgradecmd.CodeFailed, upgradeAnyway, "restored from the copy", "accounts.aside.")
+	if strings.Contains(result, "[WARN] data:") {
+		t.Errorf("the output of the failed binary has a line of the restored one: %s", result)
+	}
 	s.serves("1.0.0 900")
 }
 
@@ -181,7 +184,9 @@ func TestNoHandOverWithADatabaseWithoutAHook(t *testing.T) {
 
 func TestAcceptedReleaseIsRolledBackOnlyWithConsent(t *testing.T) {
 	s := newSite(t, "", "migrates")
-	s.ends(0, upgradeAnyway)
+	if result := s.ends(0, upgradeAnyway); strings.Contains(result, "rollback --skip-check data-hook") {
+		t.Errorf("the advised rollback skips a check that it does not have: %s", result)
+	}
 	s.get("add=100")
 
 	const crashesForARollback = 3

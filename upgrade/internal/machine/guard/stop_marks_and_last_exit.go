@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/sigaction"
 	"github.com/leaderlast/leaderlast/internal/procstat"
+	"github.com/leaderlast/leaderlast/internal/sigaction"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // DataHook is the ID of the check that a hook can vouch for the application's databases after a rollback. Only an
 // operator's upgrade has to pass it: any other copies the databases instead.
-const DataHook = "data-hook"
+const DataHook = api.CheckDataHook
 
 // dataHook checks that the application's settings about its data have taken effect, and that no database lacks a hook.
 func (p Machine) dataHook(context.Context) finding {

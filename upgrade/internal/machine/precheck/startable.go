@@ -112,6 +112,10 @@ func (p Machine) restartEffects(ctx context.Context) finding {
 	}
 
 	todo = slices.Compact(todo)
+	if len(seen) == 0 && p.Method.Overlaps {
+		return passes("%s reports none; the new process starts before the old one has saved anything at its exit",
+			p.Method.Name)
+	}
 	if len(seen) == 0 {
 		return passes("%s reports none", p.Method.Name)
 	}

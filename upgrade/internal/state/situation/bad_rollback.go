@@ -151,6 +151,6 @@ func (p *plan) rollBackTo(version, text string) {
 		return
 	}
 
-	command := slices.Concat([]string{"rollback", "--to", version}, repeatedFlags(&p.Status, nil))
+	command := slices.Concat([]string{"rollback", "--to", version}, rollbackFlags(&p.Status, nil))
 	p.add(text, command...)
 }

@@ -40,6 +40,16 @@ func repeatedFlags(s *api.Status, without []string) []string {
 	return flags
 }
 
+// rollbackFlags is like repeatedFlags for a rollback. That has no check of the data hook, and skipping one would suggest
+// that the database is no obstacle.
+func rollbackFlags(s *api.Status, without []string) []string {
+	flags := repeatedFlags(s, without)
+	if i := slices.Index(flags, dataHook); i > 0 && flags[i-1] == "--skip-check" {
+		return slices.Delete(flags, i-1, i+1)
+	}
+	return flags
+}
+
 // exclusionFlags returns the --forget flags for the members in without, and for those that are already excluded and
 // still down. It adds --allow-outage if a run needs that.
 func exclusionFlags(s *api.Status, without []string) []string {

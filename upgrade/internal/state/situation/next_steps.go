@@ -26,6 +26,7 @@ const (
 	failedBefore = api.CheckFailedBefore // the check that refuses a binary which was rolled back
 	serverReady  = api.CheckServerReady
 	nextUpgrade  = api.CheckNextUpgrade
+	dataHook     = api.CheckDataHook
 	restoreCopy  = "roll back with the copy of the data; later writes are set aside"
 	cancelFirst  = "stop the run, so that a fixed release can be installed"
 	maxLocal     = 3 // maximum number of machines for which a local command is suggested

@@ -177,7 +177,7 @@ func RollbackCommand(s *api.Status) []string {
 		// The rollback inherits the other options from the run that it cancels.
 		return slices.Concat(words, []string{"--now"}, forgetFlags(s, excluded))
 	}
-	return slices.Concat(words, repeatedFlags(s, excluded), rolloutFlags(s))
+	return slices.Concat(words, rollbackFlags(s, excluded), rolloutFlags(s))
 }
 
 // lostRollback returns the version whose rollback the fleet's database has lost, so that an operator has to repeat it,
