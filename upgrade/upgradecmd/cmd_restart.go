@@ -54,8 +54,9 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 
 	// The warnings inform the answer to the question. Without a question, they wait until the request is accepted.
 	before := now
+	checks := s.checkBriefly(ctx, c)
 	if !s.yes {
-		s.warnAboutRestart(&before, &opts)
+		s.warnAboutRestart(&before, &opts, checks)
 	}
 
 	who := cmp.Or(term.Clean(strings.Join(opts.Members, ", ")), "all members")
@@ -75,7 +76,7 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if s.yes {
-		s.warnAboutRestart(&before, &opts)
+		s.warnAboutRestart(&before, &opts, checks)
 	}
 	s.done("restart", "of "+who+" has begun", map[string]any{"restart": now.RollingRestart.ID})
 
@@ -86,8 +87,9 @@ func runRestart(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// warnAboutRestart prints the limits of the restart that opts describes, unless that would skip every member of now.
-func (s *session) warnAboutRestart(now *api.Status, opts *api.RestartOptions) {
+// warnAboutRestart prints the limits of the restart that opts describes, and the side effects that checks have found,
+// unless it would skip every member of now.
+func (s *session) warnAboutRestart(now *api.Status, opts *api.RestartOptions, checks []api.Check) {
 	hasNewFile := func(m api.StatusMember) bool {
 		return m.AtPath == api.AtPathOther && (len(opts.Members) == 0 || slices.Contains(opts.Members, m.ID))
 	}
@@ -98,6 +100,9 @@ func (s *session) warnAboutRestart(now *api.Status, opts *api.RestartOptions) {
 	s.warn("flags and environment stay as they were, unless a supervisor starts the process")
 	if !now.Startable {
 		s.warn(noStartableHookText(now))
+	}
+	for _, warning := range restartWarnings(checks, restartEffectsCheck) {
+		s.warn(warning)
 	}
 }
 

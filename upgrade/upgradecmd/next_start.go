@@ -15,6 +15,9 @@ import (
 // dataCopyCheck is the ID of the check that warns of data that a rollback would not restore.
 const dataCopyCheck = "data-copy"
 
+// restartEffectsCheck is the ID of the check that warns of what any restart loses, such as piped input.
+const restartEffectsCheck = "restart-effects"
+
 // confirmNextStart prints the warnings among checks. If a server may fail to restart, or a rollback would not restore
 // its data, it asks whether to continue. Without a terminal it only prints them, because many such servers do restart.
 func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) error {
@@ -76,6 +79,16 @@ const warningsTimeout = 3 * time.Second
 // warnOfRestart prints what the checks have found against any restart of the members, such as an invalid certificate.
 // It refuses nothing: the rollback has its own checks. It reports whether a warning needs a question of its own.
 func (s *session) warnOfRestart(ctx context.Context, c client) (needsQuestion bool) {
+	checks := s.checkBriefly(ctx, c)
+	relevant := []string{api.CheckNextStart, api.CheckCertificate, dataCopyCheck, restartEffectsCheck}
+	for _, warning := range restartWarnings(checks, relevant...) {
+		s.warn(warning)
+	}
+	return slices.ContainsFunc(checks, needsConsent)
+}
+
+// checkBriefly returns the checks of the members, or none if those take longer than warningsTimeout.
+func (s *session) checkBriefly(ctx context.Context, c client) []api.Check {
 	// Check records the cluster's size. Its report may lack members, but the question is about all.
 	size := s.size.Load()
 	defer s.size.Store(size)
@@ -88,16 +101,11 @@ func (s *session) warnOfRestart(ctx context.Context, c client) (needsQuestion bo
 	if err != nil && timedOut {
 		s.warn("the members have not reported within " + warningsTimeout.String() + " whether they could start again.")
 	}
-
-	for _, warning := range restartWarnings(report.Checks) {
-		s.warn(warning)
-	}
-	return slices.ContainsFunc(report.Checks, needsConsent)
+	return report.Checks
 }
 
-// restartWarnings describes the failed checks that concern a restart. Members with the same finding share one warning.
-func restartWarnings(checks []api.Check) []string {
-	relevant := []string{api.CheckNextStart, api.CheckCertificate, dataCopyCheck}
+// restartWarnings describes the failed checks with the relevant IDs. Members with the same finding share one warning.
+func restartWarnings(checks []api.Check, relevant ...string) []string {
 	var findings []string // in the order of checks
 	membersWith := map[string][]string{}
 	for _, check := range checks {

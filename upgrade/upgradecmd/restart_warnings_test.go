@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -38,5 +39,20 @@ func TestRestartWarnsOnlyIfItRestarts(t *testing.T) {
 				t.Errorf("a single server has no first member:\n%s", text)
 			}
 		})
+	}
+}
+
+func TestRestartAndRollbackNameSideEffects(t *testing.T) {
+	const seen = "standard input can be read only once"
+	piped := func(s *script) {
+		s.Check = &api.CheckReport{Ready: true, Checks: []api.Check{
+			{ID: "restart-effects", Member: "m1", Severity: api.Warning, Result: api.Fail, Seen: seen},
+		}}
+	}
+	for _, line := range []string{"restart", "restart --yes --watch=false", "rollback"} {
+		r := run(t, setup{script: "alone-finished", single: true, change: piped, args: upgradeWords(line)})
+		if !strings.Contains(flat(r.text()), seen) {
+			t.Errorf("want a warning:\n%s", r.text())
+		}
 	}
 }
