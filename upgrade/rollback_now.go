@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -113,6 +114,13 @@ func (o *Orchestrator) queueRollback(ctx context.Context, v *decide.View, id str
 	}
 	if err := o.peers.CheckRollbackNow(ctx, v, next.Back, opt.Forget); err != nil {
 		return nil, err
+	}
+
+	// The rollback would fail only after the cancellation, and leave this member on the new version.
+	if v.Local.Version != next.Back.To && !slices.Contains(request.Forget, o.self) {
+		if refusal := o.checker.CheckVouched(ctx, v, next.Back.To, opt.Skip); refusal != nil {
+			return nil, refusal
+		}
 	}
 
 	// The operator's note explains the cancellation of the upgrade, unless an earlier request has cancelled it.

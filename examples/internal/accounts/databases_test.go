@@ -213,6 +213,15 @@ func TestAcceptedReleaseIsRolledBackOnlyWithConsent(t *testing.T) {
 	})
 }
 
+func TestRollbackDuringTheTrialIsRefusedBeforehand(t *testing.T) {
+	s := newSite(t, "long-trial", "long-trial migrates")
+	s.ends(0, "stage FILE --yes --skip-check data-hook")
+	s.ends(0, "start --yes")
+	s.Await("the trial has begun", func() bool { return s.get("") == "1.1.0 900" })
+
+	s.ends(upgradecmd.CodeRefused, "rollback --now --yes --watch", "data-readable", "cancel")
+}
+
 // The hook of the release that adds it vouches for the data, but its Check is of no use to the previous version.
 func TestRollbackFromTheReleaseThatAddsTheHook(t *testing.T) {
 	tests := []struct {

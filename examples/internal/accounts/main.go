@@ -70,6 +70,9 @@ func configure(self *httpserver.Server) {
 	if has("readable") {
 		self.Upgrade.Readable = upgrade.AlwaysReadable
 	}
+	if has("long-trial") {
+		self.Upgrade.MinHealthy = time.Minute
+	}
 	if has("hand-over") {
 		self.HandOver = &restart.HandOverConfig{}
 	}

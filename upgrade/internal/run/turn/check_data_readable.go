@@ -23,10 +23,8 @@ func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.
 	barrier := c.Started.Barrier().Check(to, "")
 	facts := reversal.Facts{reversal.Migrated: target.Shut, reversal.Barrier: barrier != nil}
 
-	c.Data.scan()
-	unvouched := c.Data.unvouched(ctx, to)
-	operatorVouches := slices.Contains(c.skipped(skip), api.CheckDataReadable)
-	facts[reversal.Unvouched] = unvouched != "" && !restore && !operatorVouches
+	unvouched := c.CheckVouched(ctx, v, to, skip)
+	facts[reversal.Unvouched] = unvouched != nil && !restore
 
 	// The hook may be slow, so it is asked only if nothing else forbids the rollback.
 	var hookErr error
@@ -45,9 +43,7 @@ func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.
 	case reversal.Barrier:
 		return c.refuse(reasons.DataNotReadable, "has data that "+to+" cannot read: "+barrier.Error(), rollForward)
 	case reversal.Unvouched:
-		why := fmt.Sprintf("has no hook that confirms that %s can read %s (if you know that it can, add --skip-check %s)",
-			to, unvouched, api.CheckDataReadable)
-		return c.refuse(reasons.DataNotReadable, why, c.remedyForData(v, to))
+		return unvouched
 	case reversal.Unanswered:
 		why := fmt.Sprintf("cannot check whether %s can read the data: %v", to, hookErr)
 		return c.refuse(reasons.DataNotReadable, why,
@@ -61,6 +57,20 @@ func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.
 		return nil
 	}
 	return c.checkCopyRestorable(v, to)
+}
+
+// CheckVouched returns a refusal if this member has a database of which neither a hook nor the operator, by skip,
+// confirms that the version to can read it.
+func (c *Checker) CheckVouched(ctx context.Context, v *decide.View, to string, skip []string) *api.Refusal {
+	c.Data.scan()
+	databases := c.Data.unvouched(ctx, to)
+	if databases == "" || slices.Contains(c.skipped(skip), api.CheckDataReadable) {
+		return nil
+	}
+
+	why := fmt.Sprintf("has no hook that confirms that %s can read %s (if you know that it can, add --skip-check %s)",
+		to, databases, api.CheckDataReadable)
+	return c.refuse(reasons.DataNotReadable, why, c.remedyForData(v, to))
 }
 
 // checkCopyRestorable returns a refusal unless the pre-upgrade copy of the data for the version to can be restored with
