@@ -63,8 +63,8 @@ func newSite(t *testing.T, oldTraits, newTraits string) site {
 	s.Must(build())
 	s.Tool = filepath.Join(made, "tool")
 	s.Env = []string{"ADDR=" + s.Addr, "KEY=" + filepath.Join(made, "release.pub")}
-	hosttest.WriteFile(t, s.Path("../traits"), "1.0.0", oldTraits)
-	hosttest.WriteFile(t, s.Path("../traits"), "1.1.0", newTraits)
+	hosttest.WriteFile(t, s.Path("traits"), "1.0.0", oldTraits)
+	hosttest.WriteFile(t, s.Path("traits"), "1.1.0", newTraits)
 
 	binary, err := os.ReadFile(s.Tool)
 	s.Must(err)
@@ -79,6 +79,11 @@ func newSite(t *testing.T, oldTraits, newTraits string) site {
 
 func release() string { return filepath.Join(made, "1.1.0.zip") }
 
+// nextVersion returns the binary of 1.1.0, given that of 1.0.0.
+func nextVersion(binary []byte) []byte {
+	return bytes.Replace(binary, []byte(stamp), []byte(strings.Replace(stamp, "1.0.0", "1.1.0", 1)), 1)
+}
+
 // pack makes the archive of 1.1.0 from the binary of 1.0.0.
 func (s site) pack(binary []byte) {
 	text, err := os.ReadFile(filepath.Join(made, "release.key"))
@@ -87,7 +92,7 @@ func (s site) pack(binary []byte) {
 	s.Must(err)
 
 	next := filepath.Join(made, "next")
-	s.WriteFile(next, bytes.Replace(binary, []byte(stamp), []byte(strings.Replace(stamp, "1.0.0", "1.1.0", 1)), 1), 0o755)
+	s.WriteFile(next, nextVersion(binary), 0o755)
 	s.Pack(release(), servertest.Release{
 		Binary:   next,
 		Keys:     []archive.PrivateKey{key},

@@ -30,7 +30,7 @@ var version = stamp[9:14]
 
 // has reports whether the test has given this version the trait.
 func has(trait string) bool {
-	text, _ := os.ReadFile(filepath.Join("..", "traits", version))
+	text, _ := os.ReadFile(filepath.Join("traits", version))
 	return slices.Contains(strings.Fields(string(text)), trait)
 }
 
@@ -69,6 +69,9 @@ func configure(self *httpserver.Server) {
 	data := datacopy.Config{Path: "accounts", Check: func(string) error { return nil }}
 	if has("readable") {
 		self.Upgrade.Readable = upgrade.AlwaysReadable
+	}
+	if has("no-analysis") {
+		self.Upgrade.SkipChecks = []string{"canary-analysis"}
 	}
 	if has("long-trial") {
 		self.Upgrade.MinHealthy = time.Minute
