@@ -12,7 +12,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A release older than the running version is refused unless the operator skips that check, even on a machine that was never upgraded.
+// An older release is refused unless the operator skips that check, even on a machine that was never upgraded.
 func TestOlderRelease(t *testing.T) {
 	for version, older := range map[string]bool{"1.1.0": true, "1.2.0": false, "1.3.0": false} {
 		InBubble(t, version, func(t *testing.T) {

@@ -204,7 +204,8 @@ func TestAcceptedReleaseIsRolledBackOnlyWithConsent(t *testing.T) {
 		return strings.Contains(status, "no hook confirms that 1.0.0 can read accounts")
 	})
 
-	s.ends(upgradecmd.CodeRefused, "rollback --yes --skip-check data-hook", "--skip-check data-readable", "--restore-data")
+	s.ends(upgradecmd.CodeRefused, "rollback --yes --skip-check data-hook",
+		"--skip-check data-readable", "--restore-data")
 	s.ends(upgradecmd.CodeRefused, "put-back --yes --program "+s.Path("server"), "accounts.copy.1.0.0")
 	s.serves("1.1.0 1000")
 

@@ -71,10 +71,13 @@ func TestRehearsalNeedsTheHook(t *testing.T) {
 			var rehearsal sync.WaitGroup
 			rehearsal.Go(func() {
 				upgradetest.Rehearse(author, upgradetest.Rehearsal{
-					Old:     old,
-					New:     next,
-					Env:     []string{"ADDR={addr}", "KEY={key}"},
-					Files:   map[string]string{"traits/1.0.0": "no-analysis", "traits/1.1.0": test.traits + " no-analysis"},
+					Old: old,
+					New: next,
+					Env: []string{"ADDR={addr}", "KEY={key}"},
+					Files: map[string]string{
+						"traits/1.0.0": "no-analysis",
+						"traits/1.1.0": "no-analysis " + test.traits,
+					},
 					Request: request,
 					Check:   func(context.Context, upgradetest.Step) error { return nil },
 				})

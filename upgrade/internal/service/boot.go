@@ -52,7 +52,8 @@ func (s *Service) Boot(c *Config) error {
 	c.Started.InFleet(c.Fleet)
 	data := c.Data
 	if opened := openedData(c); opened != "" {
-		data = datacopy.Config{} // a copy would be worthless, and restoring one would pull the file from under the server
+		// A copy would be worthless, and restoring one would replace a file that is open.
+		data = datacopy.Config{}
 		noteLateData(c, opened+" was opened before Boot, so Config.Data counts as unset")
 	}
 	if err := s.prepareData(c, data); err != nil {

@@ -609,7 +609,9 @@ func TestWrongKeyWithoutAFeed(t *testing.T) {
 		{name: "a mistyped key", wantInstalled: "1.0.0",
 			keys: func(s *scene) []archive.PublicKey { return []archive.PublicKey{mistyped(s.T, s.site.Key.Public())} }},
 		{name: "a rotation", wantInstalled: "1.1.0",
-			keys: func(s *scene) []archive.PublicKey { return []archive.PublicKey{s.other.Public(), s.site.Key.Public()} }},
+			keys: func(s *scene) []archive.PublicKey {
+				return []archive.PublicKey{s.other.Public(), s.site.Key.Public()}
+			}},
 	}
 	for _, tc := range tests {
 		InBubble(t, tc.name, func(t *testing.T) {

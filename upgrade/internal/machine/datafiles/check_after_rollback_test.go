@@ -51,7 +51,8 @@ func TestTakeBack(t *testing.T) {
 				put(t, s.Path+".copy.1", c.copy, form)
 				put(t, s.Path+".copy.1"+unfinishedSuffix, "goo", file)
 				for range 2 { // every start sees the rollback, until one reaches Run
-					d, err := s.try("1", Start{PutBackFrom: cmp.Or(c.from, "2"), Vouched: strings.Contains(c.hooks, "readable")})
+					start := Start{PutBackFrom: cmp.Or(c.from, "2"), Vouched: strings.Contains(c.hooks, "readable")}
+					d, err := s.try("1", start)
 					if (err != nil) != (c.wantErr != "") || err != nil && !strings.Contains(err.Error(), c.wantErr+s.Path) {
 						t.Fatalf("put back: %v, want %q", err, c.wantErr)
 					}
@@ -69,7 +70,7 @@ func TestTakeBack(t *testing.T) {
 	}
 }
 
-// After its successor was accepted, a version refuses a changed database until the operator removes or restores the copy.
+// After its successor was accepted, a version refuses a changed database until the operator removes the copy.
 func TestUnvouchedDatabaseAfterAcceptance(t *testing.T) {
 	s := newSite(t, file)
 	s.Check = nil

@@ -23,10 +23,10 @@ func (p Machine) dataHook(context.Context) finding {
 		return finding{Result: omitted}
 	}
 
-	advice := fmt.Sprintf("Add self.Upgrade.Readable = upgrade.AlwaysReadable if older versions can read what newer ones "+
-		"write, or if you call NoWayBack before each migration. Otherwise add "+
-		"self.Data = datacopy.Config{Path: %q, Check: checkSchema} before Boot.", p.Unvouched[0])
-	return fails("Nothing tells whether an older version can read the database after a rollback.",
-		"the server writes to "+strings.Join(p.Unvouched, " and ")+", and has neither Readable nor Data with Check or Format",
-		advice+install, "")
+	seen := "the server writes to " + strings.Join(p.Unvouched, " and ") +
+		", and has neither Readable nor Data with Check or Format"
+	advice := fmt.Sprintf("Add self.Upgrade.Readable = upgrade.AlwaysReadable if older versions can read "+
+		"what newer ones write, or if you call NoWayBack before each migration. Otherwise set "+
+		"self.Data = datacopy.Config{Path: %q, Check: checkSchema}, and call Boot before you open it.", p.Unvouched[0])
+	return fails("Nothing tells whether an older version can read the database.", seen, advice+install, "")
 }

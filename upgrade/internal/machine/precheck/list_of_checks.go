@@ -43,7 +43,7 @@ func (p Machine) list() []prereq {
 		{id: DataCopy, severity: api.Blocker, skippable: true, title: "The data can be copied.",
 			why: "the copy is restored for the current binary if the new one damages the data", run: p.dataCopy},
 		{id: DataHook, severity: api.Blocker, skippable: true, title: "A hook vouches for the data after a rollback.",
-			why: "an older binary often opens a migrated database without an error, and then damages it", run: p.dataHook},
+			why: "an older binary often opens a migrated database without an error, and damages it", run: p.dataHook},
 
 		// The release.
 		{id: "archive-platform", severity: api.Blocker, title: "The archive has a binary for this machine.",

@@ -94,7 +94,7 @@ func TestPrereqsOfHealthyMemberPass(t *testing.T) {
 	p := healthyMachine(t)
 	before := prereqListing(t, p.Program.Dir())
 	checks := p.Run(t.Context())
-	// upgrades-enabled, data-hook, archive-files and next-upgrade have found nothing, and failed-start was not requested.
+	// upgrades-enabled, data-hook, archive-files and next-upgrade have found nothing; failed-start was not requested.
 	if want := len(p.list()) - 5; len(checks) != want {
 		t.Errorf("%d checks, want %d", len(checks), want)
 	}
