@@ -140,7 +140,7 @@ func testBinaries(t *testing.T, p *project, with func(flaw string) upgradetest.R
 			p.expect(t, "TestLines", r, c.want)
 		})
 	}
-	for flaw, want := range map[string]string{"none": passed, "wrong key": `step "next release" failed`} {
+	for flaw, want := range map[string]string{"none": passed, "wrong key": "verified its own archive"} {
 		matrix.Run("signed archive/"+flaw, func(t *testing.T) {
 			r, key, s := with(flaw), newKey(t), servertest.New(t)
 			s.Pack("signed.zip", servertest.Release{Binary: r.New, Keys: []archive.PrivateKey{key},

@@ -201,7 +201,14 @@ func (l habitCase) live(s *app) {
 		serves(s, "1.0.0")
 		return
 	}
-	out := s.upgrade(0, "1.1.0.zip", "--yes")
+
+	// After an exec without privileges, nothing would restart the server, so that warning blocks.
+	flags := []string{"--yes"}
+	if l.root && !s.handOver {
+		refused(s, "dropped privileges")
+		flags = append(flags, "--skip-check", l.warns)
+	}
+	out := s.upgrade(0, append([]string{"1.1.0.zip"}, flags...)...)
 	_, warned, _ := strings.Cut(out, "warning (app: ")
 	warned, _, _ = strings.Cut(warned, ")")
 	if warned != l.warns && !(l.may && warned == "") || strings.Contains(out, "warnings") {
@@ -213,7 +220,8 @@ func (l habitCase) live(s *app) {
 	if l.between != nil {
 		l.between(s, all[0])
 	}
-	if out := s.upgrade(upgradecmd.CodeFailed, "1.2.0.zip", "--yes"); !strings.Contains(out, "PutBack") {
+	out = s.upgrade(upgradecmd.CodeFailed, append([]string{"1.2.0.zip"}, flags...)...)
+	if !strings.Contains(out, "PutBack") {
 		s.Errorf("a release that is no good:\n%s", out)
 	}
 	all = append(all, serves(s, "1.1.0"))

@@ -1,7 +1,7 @@
 // Package watchdog implements the process that monitors a server without a supervisor, such as one started from a shell
 // or with nohup. Package guard cannot help there, since a new binary that crashes at its first start would stay down.
-// So a process of the old binary runs until the new one is accepted. If the server dies or hangs, the watchdog rolls
-// back and execs the previous binary.
+// So a process of the old binary runs during the trial. If the server dies or hangs, the watchdog rolls back and
+// execs the previous binary.
 //
 // A watchdog is started if no supervisor is detected and the restart is an exec. A supervisor whose policy cannot be
 // read causes a warning and no watchdog, since both might start a server. If the watchdog is killed, the guard still
