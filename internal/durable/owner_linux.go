@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/privilege"
 )
 
 // Disown gives what root has just created at path to the owner of its directory, and does nothing for other users. One
@@ -33,20 +35,16 @@ func disown(path, replaced string) {
 		return
 	}
 	defer unix.Close(file)
-	if isNewlyCreated(file) {
-		_ = unix.Fchownat(file, "", int(owner.Uid), int(owner.Gid), unix.AT_EMPTY_PATH)
+
+	uid, gid := int(owner.Uid), int(owner.Gid)
+	if isNewlyCreated(file) && privilege.CheckChown(uid, gid) == nil {
+		_ = unix.Fchownat(file, "", uid, gid, unix.AT_EMPTY_PATH)
 	}
 }
 
 // opensAnyFile reports whether this process could still open a private file of another user. A unit may deny root that.
 func opensAnyFile() bool {
-	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
-	var sets [2]unix.CapUserData
-	if unix.Capget(&header, &sets[0]) != nil {
-		return false
-	}
-	const needed = 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER
-	return sets[0].Effective&needed == needed
+	return privilege.Has(unix.CAP_DAC_OVERRIDE) && privilege.Has(unix.CAP_FOWNER)
 }
 
 // ownerOtherThanRoot returns the status of the file replaced in dir, or else of dir, unless both belong to root.

@@ -29,7 +29,6 @@ func Example_production() {
 
 	self.Upgrade.Startable = func(context.Context) error { _, err := loadSettings("notes.conf"); return err }
 	self.Upgrade.Ready = db.PingContext
-	self.Upgrade.Stop = func(context.Context) error { return db.Close() }
 	if err := self.ListenAndServe(&http.Server{Addr: settings.Addr, Handler: newRouter(db)}); err != nil {
 		log.Fatal(err)
 	}

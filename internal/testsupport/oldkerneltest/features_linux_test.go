@@ -28,10 +28,11 @@ var systemCalls = map[string]string{
 	"PidfdOpen": "pidfd_open", "PidfdSendSignal": "pidfd_send_signal", "Poll": "ppoll", "PrctlRetInt": "prctl",
 	"PthreadSigmask": "rt_sigprocmask", "Rmdir": "unlinkat", "SendmsgN": "sendmsg", "Seteuid": "setresuid",
 	"SetNonblock": "fcntl", "Setrlimit": "prlimit64", "GetsockoptTCPInfo": "getsockopt",
+	"Fstatat": "stat", "Open": "openat", "Pread": "pread64", "ReadDirent": "getdents64", "Seek": "lseek",
 
 	"BytePtrFromString": "", "ByteSliceToString": "", "Errno": "", "ParseSocketControlMessage": "",
 	"ParseUnixRights": "", "RawSyscall": "", "RawSyscall6": "", "Signal": "", "Syscall": "", "Syscall6": "",
-	"UnixRights": "", "WaitStatus": "",
+	"UnixRights": "", "WaitStatus": "", "ParseDirent": "",
 }
 
 var (

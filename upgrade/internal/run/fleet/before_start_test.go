@@ -173,7 +173,8 @@ func TestWorkersLearnWhenToStop(t *testing.T) {
 				must(t, c.Started.NoWayBack(t.Context()))
 			}
 		}, "a", "b", "c")
-		must(t, f.At("b").Healthy(f.Ctx))
+		must(t, f.At("a").Healthy(f.Ctx)) // a health route stops no worker
+		f.At("b").Config.Started.Outdated()
 		report, err := f.At("a").Check(f.Ctx, upgrade.CheckOptions{})
 		must(t, err)
 		warned := slices.DeleteFunc(report.Checks, func(k api.Check) bool { return k.ID != api.CheckGate })
