@@ -42,9 +42,9 @@
 //     does. Open your port before that call and accept after it, because another member may need an answer from this
 //     one while the whole cluster starts.
 //   - What if a release applies the log wrongly? An error from Apply counts against it, also in a field of the result,
-//     and so does a different checksum if your state machine is a [Checksummer]. Snapshots are refused until the release
-//     has run on all members, so that a rollback repairs the state. See docs/reference/cluster-trials.md, and the
-//     checklist in docs/guides/cluster.md.
+//     and so does a different checksum if your state machine is a [Checksummer]. Snapshots are refused until the
+//     release has run on all members, so that a rollback repairs the state. See docs/reference/cluster-trials.md, and
+//     the checklist in docs/guides/cluster.md.
 //   - Does a restarted member need a snapshot? Only if more than TrailingLogs entries were written meanwhile.
 //
 // # Manual wiring

@@ -73,8 +73,8 @@ func (l *ledger) after(index uint64) Rejections {
 
 // Rejections are the results of a state machine for the entries with an index in (Since, Last].
 //
-// Older library versions take a result with an error field for a success. Such rejections therefore have a list of their
-// own, and are compared only with replicas that see them too.
+// Older library versions take a result with an error field for a success. Such rejections therefore have a list of
+// their own, and are compared only with replicas that see them too.
 type Rejections struct {
 	Since   uint64   `json:"since"`
 	Last    uint64   `json:"last"`

@@ -77,8 +77,8 @@ func (r *running) holdWhileOutdated() {
 	}
 }
 
-// awaitUsableBinary returns once this fleet member is not known to be outdated, or ctx is done. An outdated one installs
-// the fleet's target meanwhile, and the next binary gets its clients.
+// awaitUsableBinary returns once this fleet member is not known to be outdated, or ctx is done. An outdated one
+// installs the fleet's target meanwhile, and the next binary gets its clients.
 func (r *running) awaitUsableBinary(ctx context.Context) {
 	joinedBy := time.Now().Add(maxJoiningHold)
 	for {

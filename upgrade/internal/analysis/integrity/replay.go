@@ -8,7 +8,8 @@ import (
 )
 
 // Without a checksum, only its replay of the log shows that a restored binary has lost writes. A state on disk may
-// reject replayed entries although it has lost nothing. Only an operator can tell the two apart, so both count as damage.
+// reject replayed entries although it has lost nothing. Only an operator can tell the two apart, so both count as
+// damage.
 
 // results returns this member's results for another one that compares its replay.
 func (m *Monitor) results() *replica.Results {
@@ -37,8 +38,8 @@ func (m *Monitor) compareReplay(newer []peer.Reply) (compared bool) {
 	return compared
 }
 
-// compareWithPredecessor compares this replica's results with those of the newer binary that it has replaced. That is the
-// only witness for the last member, and for entries that the other members have found in a snapshot.
+// compareWithPredecessor compares this replica's results with those of the newer binary that it has replaced. That is
+// the only witness for the last member, and for entries that the other members have found in a snapshot.
 func (m *Monitor) compareWithPredecessor() {
 	if !comparesAfterRollback(m.c.Started) {
 		return
@@ -52,7 +53,8 @@ func (m *Monitor) compareWithPredecessor() {
 	m.checkReplay(rollback.Analysis.OldVersion, witness)
 }
 
-// checkReplay marks this replica as damaged if it has rejected an entry that witness has applied. who names the witness.
+// checkReplay marks this replica as damaged if it has rejected an entry that witness has applied. who names the
+// witness.
 func (m *Monitor) checkReplay(who string, witness replica.Results) {
 	index, mayBeOnDisk := m.observer.RejectedInReplay(witness)
 	if index == 0 {

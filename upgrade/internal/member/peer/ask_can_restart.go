@@ -45,7 +45,8 @@ func (o *Others) CheckRestart(ctx context.Context, members []cluster.Member,
 }
 
 // objections returns the answers of members to the restart want, by ID.
-func (o *Others) objections(ctx context.Context, members []cluster.Member, want *tracking.Restart) map[string]*Objection {
+func (o *Others) objections(ctx context.Context, members []cluster.Member,
+	want *tracking.Restart) map[string]*Objection {
 	// A member needs only the options. In a large fleet, the list of the pending members would not fit into the record.
 	options := *want
 	options.Pending = nil
