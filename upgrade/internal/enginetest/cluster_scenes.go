@@ -46,8 +46,7 @@ func (p WithoutHistory) Load(ctx context.Context, key string) ([]byte, tracking.
 func (f *Cluster) MustUpgrade(version string) {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
-	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{})
-	f.Must(err)
+	f.Must(startEvenIfOlder(f.T.Context(), f.At("m1").Start))
 	if r := f.Ends(); r.Status != tracking.Finished {
 		f.T.Fatalf("to %s: %s: %s", version, r.Status, r.FinalState)
 	}

@@ -169,7 +169,7 @@ func (f *Servers) Until(ok func(tracking.Run) bool) tracking.Run {
 func (f *Servers) Begin(at, version string) {
 	f.T.Helper()
 	f.Stage(at, version)
-	if _, err := f.At(at).Start(f.Ctx, upgrade.StartOptions{}); err != nil {
+	if err := startEvenIfOlder(f.Ctx, f.At(at).Start); err != nil {
 		f.T.Fatal(err)
 	}
 }

@@ -328,7 +328,7 @@ func TestSharedData(t *testing.T) {
 		f.Ends(tracking.Failed)
 		RefusedFor(t, f.At("a").Healthy(f.Ctx), reasons.Outdated)
 		Stage(t, f.At("a"), "1.0.0")
-		start(f, "a", upgrade.StartOptions{Skip: []string{"server-ready"}})
+		start(f, "a", upgrade.StartOptions{Skip: []string{"server-ready", "archive-older"}})
 		f.Ends(tracking.Finished)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
 		must(t, f.At("b").Healthy(f.Ctx))

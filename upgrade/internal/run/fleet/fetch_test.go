@@ -3,6 +3,7 @@ package fleet_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -238,7 +239,10 @@ func TestFetchByWave(t *testing.T) {
 					api.FeedPolicy{Mode: api.AutoInstall, MinAge: -1, Rollout: tracking.Rollout{FetchByWave: true}})
 				must(t, err)
 				data, _, err := f.Backend.Handle().Record().Load(f.Ctx, "feed")
-				if must(t, err); bytes.Contains(data, []byte("fetch_by_wave")) {
+				must(t, err)
+				var stored struct{ Policy json.RawMessage }
+				must(t, json.Unmarshal(data, &stored))
+				if len(stored.Policy) == 0 || bytes.Contains(stored.Policy, []byte("fetch_by_wave")) {
 					t.Errorf("released binaries cannot read the policy: %s", data)
 				}
 			}

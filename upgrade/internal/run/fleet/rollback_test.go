@@ -143,6 +143,7 @@ func TestRollbackByArchive(t *testing.T) {
 			if c.Started.Identity.Version == "1.2.0" {
 				c.Keys = []archive.PublicKey{other.Public()}
 			}
+			c.SkipChecks = []string{"next-upgrade"} // the key is replaced in one step
 		}, "a", "b", "c")
 		f.Replace("1.0.0", "b")
 		wantContains(t, rollBack(f, "a").FinalState, "skipped: b")
