@@ -53,8 +53,11 @@ func TestLibraryVersionsOfReleasedMembers(t *testing.T) {
 		}
 		wantLibrary := func(want string) {
 			t.Helper()
+
+			// The command fails while that member catches up, and still prints the status.
+			out, _ := d.runCommand(t, now, current, "status", "-o", "json", "--endpoint", current.url)
 			var status upgrade.Status
-			must(json.Unmarshal([]byte(ask(current, "status", "-o", "json")), &status))
+			must(json.Unmarshal(out, &status))
 			for _, m := range status.Members {
 				if m.ID != current.id && m.LibraryVersion != want {
 					t.Errorf("%s has the library version %q, want %q", m.ID, m.LibraryVersion, want)

@@ -77,7 +77,9 @@ func TestMembersCommand(t *testing.T) {
 	if out, err := run(t.TempDir(), append([]string{"members", "add", "m3"}, remote...)...); err != nil || !strings.Contains(out, "m3 ") {
 		t.Errorf("from another machine: %v\n%s", err, out)
 	}
-	if out, err := run(t.TempDir(), append([]string{"upgrade", "status"}, remote...)...); err != nil || !strings.Contains(out, "status=none") {
+
+	// The status is critical, and so fails, because m3 is down.
+	if out, err := run(t.TempDir(), append([]string{"upgrade", "status"}, remote...)...); !strings.Contains(out, "status=none") {
 		t.Errorf("from another machine: %v\n%s", err, out)
 	}
 }

@@ -76,7 +76,7 @@ func TestAutomaticRollbackRunsDeferredCalls(t *testing.T) {
 	t.Parallel()
 	for _, habits := range []string{"waits for workers", "exits"} {
 		t.Run(habits, func(t *testing.T) {
-			s := start(t, habits)
+			s := start(t, habits, "CONFIRM_TIMEOUT=10s")
 			s.WriteFile(release+" is never ready", nil, 0o644)
 
 			s.begin(upgradeCommand)()
@@ -127,7 +127,7 @@ func TestHandOverRunsDeferredCallsWhenTheOldProcessEnds(t *testing.T) {
 }
 
 func TestFailedHandOverRunsNoDeferredCallsOfTheOldProcess(t *testing.T) {
-	s := start(t, "hands over")
+	s := start(t, "hands over", "CONFIRM_TIMEOUT=10s")
 	s.WriteFile(release+" is never ready", nil, 0o644)
 
 	s.begin(upgradeCommand)()

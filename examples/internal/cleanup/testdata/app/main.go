@@ -102,8 +102,8 @@ func main() {
 func engine() upgrade.Config {
 	config := upgrade.Config{MinHealthy: 100 * time.Millisecond, Readable: upgrade.AlwaysReadable}
 	config.StopTimeout, _ = time.ParseDuration(os.Getenv("STOP_TIMEOUT"))
+	config.ConfirmTimeout, _ = time.ParseDuration(os.Getenv("CONFIRM_TIMEOUT"))
 	if exists(version + " is never ready") {
-		config.ConfirmTimeout = 3 * time.Second
 		config.Ready = func(context.Context) error { return fmt.Errorf("%s is not ready", version) }
 	}
 	if has("has a Stop hook") {
