@@ -76,7 +76,7 @@ func TestStreamsAtARestart(t *testing.T) {
 			}
 
 			awaited := control.Transfers("run")
-			if strings.Contains(awaited, method) == endsAtDraining {
+			if strings.Contains(awaited, "a long request is in progress") == endsAtDraining {
 				t.Fatalf("the restart waits because %q", awaited)
 			}
 			_, err = sockets.Drain(socketcontrol.WithPatience(t.Context(), socketcontrol.CanWait))
