@@ -53,6 +53,7 @@ var build = sync.OnceValues(func() (*linktest.Binary, error) {
 type app struct {
 	*servertest.Server
 	network, address string
+	dial             func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // install prepares a parallel test of a server with the given habits. It does not start the server.
@@ -60,7 +61,7 @@ func install(t *testing.T, habits string, env ...string) app {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 
-	s := app{Server: servertest.New(t), network: "tcp"}
+	s := app{Server: servertest.New(t), network: "tcp", dial: new(net.Dialer).DialContext}
 	s.address = s.Addr
 	if strings.Contains(habits, "removes its socket") {
 		s.network = "unix"
@@ -89,7 +90,7 @@ func start(t *testing.T, habits string, env ...string) app {
 }
 
 func (s app) get(path string) (string, error) {
-	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial(s.network, s.address) }
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return s.dial(ctx, s.network, s.address) }
 	client := http.Client{Timeout: s.Timeout, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
 	resp, err := client.Get("http://app" + path)
 	if err != nil {

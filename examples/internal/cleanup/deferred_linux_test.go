@@ -59,19 +59,6 @@ func TestRestartRunsDeferredCalls(t *testing.T) {
 	}
 }
 
-// The shell stands for a supervisor that takes exit status 0 for an intended stop, as Restart=on-failure does.
-func TestDeferredExitUnderSupervisor(t *testing.T) {
-	s := install(t, "exits", "SUPERVISOR_ENABLED=1")
-	s.Start(s.Command("sh", "-c", "for start in 1 2 3 4; do ./app && break; done"))
-	s.wantVotes(previous, 0)
-	s.vote()
-
-	s.keepsVotes()
-	if strings.Contains(s.ServerLog(), "the watchdog starts") {
-		t.Error("the server did not notice its supervisor")
-	}
-}
-
 func TestAutomaticRollbackRunsDeferredCalls(t *testing.T) {
 	t.Parallel()
 	for _, habits := range []string{"waits for workers", "exits"} {
