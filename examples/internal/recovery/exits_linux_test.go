@@ -273,7 +273,7 @@ func TestSignalToAnOldProcessHidesNoCrash(t *testing.T) {
 
 func TestExitInATrial(t *testing.T) {
 	t.Parallel()
-	matrix := tiertest.NewMatrix(t, "status 0", "own handler", "hand-over")
+	matrix := tiertest.NewMatrix(t, "status 0", "own handler", "own handler after signal.Ignore", "hand-over")
 	matrix.Run("status 0", func(t *testing.T) {
 		s := start(t, longTrial)
 		pid := s.onTrial()
@@ -308,6 +308,11 @@ func TestExitInATrial(t *testing.T) {
 	})
 	matrix.Run("own handler", func(t *testing.T) {
 		s := startOn(t, oldkerneltest.Linux4_18, longTrial, "ON_TERM=0")
+		s.signal(syscall.SIGTERM, s.onTrial())
+		s.staysStopped()
+	})
+	matrix.Run("own handler after signal.Ignore", func(t *testing.T) {
+		s := startOn(t, oldkerneltest.Linux4_18, longTrial, "ON_TERM=0", "IGNORES_TERM_FIRST="+both)
 		s.signal(syscall.SIGTERM, s.onTrial())
 		s.staysStopped()
 	})

@@ -123,6 +123,9 @@ func main() {
 	stage("boots")
 	forbidDumps("NO_DUMPS_LATER")
 	handleHangUp(os.Getenv("ON_HUP"))
+	if has("IGNORES_TERM_FIRST") {
+		signal.Ignore(syscall.SIGTERM)
+	}
 	exitOnSIGTERM(os.Getenv("ON_TERM"))
 	if has("PID_FILE") {
 		claimPIDFile()
