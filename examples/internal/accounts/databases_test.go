@@ -96,7 +96,7 @@ func (s site) pack(binary []byte) {
 	s.Pack(release(), servertest.Release{
 		Binary:   next,
 		Keys:     []archive.PrivateKey{key},
-		Manifest: archive.Manifest{Product: "accounts", Version: "1.1.0", Counter: 2},
+		Manifest: archive.Manifest{Product: "accounts", Version: "1.1.0", Counter: 1000100009999}, // as a feed derives it
 	})
 }
 
@@ -162,6 +162,22 @@ func TestFailedTrialRestoresADatabaseWithoutAHook(t *testing.T) {
 	if strings.Contains(result, "[WARN] data:") {
 		t.Errorf("the output of the failed binary has a line of the restored one: %s", result)
 	}
+	s.serves("1.0.0 900")
+}
+
+// Nobody is present to skip the check, so it must not hold the release that might add the hook.
+func TestAutomaticUpdateCopiesADatabaseWithoutAHook(t *testing.T) {
+	s := newSite(t, "feed", "feed migrates crashes")
+	s.ends(0, "publish FILE --to site --new --key "+filepath.Join(made, "release.key"))
+
+	s.ends(0, "available", "1.1.0")
+	s.ends(0, "auto install --min-age 0")
+
+	s.Await("the update has failed", func() bool {
+		code, _ := s.run("status --exit-code")
+		return code == upgradecmd.CodeFailed
+	})
+	s.ends(0, "status", "restored from the copy")
 	s.serves("1.0.0 900")
 }
 

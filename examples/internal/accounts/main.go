@@ -76,6 +76,9 @@ func configure(self *httpserver.Server) {
 	if has("long-trial") {
 		self.Upgrade.MinHealthy = time.Minute
 	}
+	if has("feed") {
+		self.Feed = "site"
+	}
 	if has("hand-over") {
 		self.HandOver = &restart.HandOverConfig{}
 	}
