@@ -71,6 +71,28 @@ func TestRestoreForOlderLibrary(t *testing.T) {
 	}
 }
 
+// A version without Data neither checks nor restores anything, so the release that adds it must do both as it leaves.
+func TestRollbackToAVersionWithoutData(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
+		s := newOperator(t, "notes.db", "format")
+		s.write(s.binary(), committest.BuildWith(t, made, commit, "main.go"), 0)
+		s.describe("1.0.0", 1, "names-no-data")
+		s.start()
+		s.add()
+		s.describe("1.1.0", 2, "")
+		s.ok("--yes", s.archive(s.Tool, 1))
+		s.add()
+
+		s.ends(upgradecmd.CodeRefused, []string{"rollback", "--yes"}, "have format 2")
+		s.serves("1.1.0 1 2")
+
+		s.ok("rollback", "--restore-data", "--yes")
+		s.serves("1.0.0 1")
+	})
+}
+
 // On trial, an older library version removes the copies of all other versions, and does not start if it cannot make its
 // own.
 func TestUpgradeToOlderLibrary(t *testing.T) {

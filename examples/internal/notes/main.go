@@ -90,6 +90,10 @@ func main() {
 		self.Data.Format = func(path string) (string, error) { return query(path, "pragma user_version") }
 	}
 
+	if flaw == "names-no-data" {
+		self.Data = datacopy.Config{}
+	}
+
 	must(self.Boot())
 	migrate(path, schema)
 	log.Println("opened by", version)

@@ -169,7 +169,7 @@ func (d *Data) beforeInstall(ctx context.Context, v *decide.View, overlaps bool,
 }
 
 // restoreCopy replaces the data with the copy for the target of the rollback in v. stopErr is the result of the
-// application's Stop hook. If overlaps is set, it only plans the restore.
+// application's Stop hook. If overlaps is set, the data are still in use, and it only plans the restore.
 func (d *Data) restoreCopy(v *decide.View, overlaps bool, stopErr error) error {
 	if stopErr != nil {
 		return fmt.Errorf("the data were not restored, since they may still be open: %w", stopErr)
@@ -183,12 +183,18 @@ func (d *Data) restoreCopy(v *decide.View, overlaps bool, stopErr error) error {
 		return fmt.Errorf("restore the data: %w", err)
 	}
 
-	// The next process carries out the plan for data that this one has open: in a hand-over, and for a detected
-	// database, which the application may never close.
-	if overlaps || !d.named() {
+	if overlaps {
 		return nil
 	}
+	return d.completeRestore(v)
+}
 
+// completeRestore carries out the restore that the run of v has planned, if any, because its target may lack the
+// setting for these data. A detected database is left to the next process, since the application may never close it.
+func (d *Data) completeRestore(v *decide.View) error {
+	if !v.Run.Rules.RestoreData || !d.named() {
+		return nil
+	}
 	if err := d.files.Restore(); err != nil {
 		return fmt.Errorf("restore the data: %w", err)
 	}

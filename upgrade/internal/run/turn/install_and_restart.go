@@ -229,6 +229,9 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 	t.Started.Journal.NoteCutJobs(t.runDeferredCallsFirst(ctx))
 	if t.c.App.DefersFirst() {
 		progress.stopped = true
+		if err := t.Data.completeRestore(v); err != nil {
+			return t.abortInstalled(ctx, v, progress, splitInstall, err)
+		}
 	}
 	if ctx.Err() != nil && progress.stopped {
 		return nil // shutting down; the next start continues
@@ -258,6 +261,12 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 	}
 
 	// A restart without a hand-over has failed, or a hand-over has failed without any effect.
+	return t.abortInstalled(ctx, v, progress, splitInstall, err)
+}
+
+// abortInstalled gives up on the installed binary because of err.
+func (t *Turn) abortInstalled(ctx context.Context, v *decide.View, progress restartProgress,
+	splitInstall *swap.HalfCommit, err error) error {
 	// abortRestart can undo only a completed installation, so complete one that was split.
 	if splitInstall != nil {
 		err = errors.Join(err, t.Binaries.Install(ctx, nil))
