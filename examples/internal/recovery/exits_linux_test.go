@@ -99,17 +99,12 @@ func (s observedApp) watched() (pid int) {
 	return pid
 }
 
-func (s observedApp) awaitExit(pid int) {
-	s.Helper()
-	s.Await("the server has exited", func() bool { return !slices.Contains(s.Processes(), pid) })
-}
-
 // crash makes the release exit with status 1, and has the watchdog or the supervisor start the next process.
 func (s observedApp) crash() {
 	s.Helper()
 	pid := s.watched()
 	s.fault("exit1")
-	s.awaitExit(pid)
+	s.AwaitExit(pid)
 	if s.supervised {
 		s.Kill()
 		s.start()
@@ -170,7 +165,7 @@ func (s observedApp) stop() {
 	s.Helper()
 	pid := s.watched()
 	s.signal(syscall.SIGTERM, pid)
-	s.awaitExit(pid)
+	s.AwaitExit(pid)
 	if s.supervised {
 		s.Kill()
 	}
@@ -263,7 +258,7 @@ func TestSignalToAnOldProcessHidesNoCrash(t *testing.T) {
 	s.prints(restart, 0)
 	s.servesInPlaceOf(release, old)
 	s.signal(syscall.SIGTERM, old)
-	s.awaitExit(old)
+	s.AwaitExit(old)
 
 	s.crash()
 	if s.watched(); s.observation().Crashes != 1 {

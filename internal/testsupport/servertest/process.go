@@ -73,11 +73,20 @@ func (s *Server) Kill() {
 		found := s.family()
 		signal(found, syscall.SIGKILL)
 		killed = append(killed, found...)
-		return len(found) == 0 && !slices.ContainsFunc(killed, func(pid int) bool {
-			open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/fd/*", pid))
-			return len(open) > 0
-		})
+		return len(found) == 0 && !slices.ContainsFunc(killed, hasOpenFiles)
 	})
+}
+
+// AwaitExit waits until the server's process pid has exited, and has released its port.
+func (s *Server) AwaitExit(pid int) {
+	s.Helper()
+	s.Await("the server has exited", func() bool { return !slices.Contains(s.Processes(), pid) && !hasOpenFiles(pid) })
+}
+
+// hasOpenFiles reports whether any thread of pid has files open. They may outlive the process's first thread.
+func hasOpenFiles(pid int) bool {
+	open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/fd/*", pid))
+	return len(open) > 0
 }
 
 // Processes returns the IDs of the processes that run a binary in Dir.
