@@ -48,7 +48,7 @@ func main() {
 		move(db, "balance", key, 0)
 	}
 	if has("crashes") {
-		panic("this release is no good")
+		panic("this release is broken")
 	}
 
 	if has("raft") {

@@ -78,8 +78,8 @@
 //
 // The watchdog holds the server's standard streams, and copies of its listeners and packet connections, but reads from
 // none. When the new binary dies, clients and datagrams therefore wait in the kernel instead of being refused. The
-// copies are sent after Stop, before the deferred calls of main and the exec. They omit sockets that the application closed before Stop. Locks are
-// not shared.
+// copies are sent after Stop, before the deferred calls of main and the exec. They omit sockets that the application
+// closed before Stop. Locks are not shared.
 //
 // A socket held by the watchdog keeps its address in use, so the watchdog closes
 //

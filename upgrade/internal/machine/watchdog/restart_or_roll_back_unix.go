@@ -130,7 +130,8 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 // call. The new binary has then never run.
 func (w *watchdog) diedBeforeExec(s *guard.Started) bool {
 	j := s.Journal.Now()
-	return !w.execed && !w.Second && j.Phase == journal.PhaseReplacing && j.Starts == 0 && j.Why == ""
+	neverStarted := j.Phase == journal.PhaseReplacing && j.Starts == 0 && j.Why == ""
+	return neverStarted && !w.execed && !w.Second
 }
 
 // diedConfirmed reports whether found shows that the server was no longer on trial when it died.
