@@ -157,9 +157,19 @@ func (h *fleetHistory) stage(failing, migrates bool) {
 	h.fleet.Stage("m1", nth(h.latest))
 }
 
+// startRun starts the staged release. That downgrades a member with the unreleased image, and must then be confirmed.
+func (h *fleetHistory) startRun(flags string, code int) {
+	h.T.Helper()
+	if slices.ContainsFunc(h.ids, func(id string) bool { return h.runs(id) == unreleased }) {
+		h.expect("start "+flags, CodeRefused)
+		flags += " --skip-check archive-older"
+	}
+	h.expect("start "+flags, code)
+}
+
 func (h *fleetHistory) install(migrates bool, flags string) {
 	h.stage(false, migrates)
-	h.expect("start --watch "+flags, CodeOK)
+	h.startRun("--watch "+flags, CodeOK)
 	h.before, h.target = h.target, h.latest
 }
 
@@ -172,13 +182,13 @@ func (h *fleetHistory) migration() {
 
 func (h *fleetHistory) failedRelease() {
 	h.stage(true, false)
-	h.expect("start --watch", CodeFailed)
+	h.startRun("--watch", CodeFailed)
 }
 
 func (h *fleetHistory) failedMigration() {
 	h.replaceWhere(func(id string) bool { return h.runs(id) == unreleased }) // or a newer member would serve
 	h.stage(true, true)
-	h.expect("start", CodeOK)
+	h.startRun("", CodeOK)
 	h.fleet.Rest(10 * time.Second)
 	h.expect("cancel --schema-unchanged "+nth(h.latest), CodeOK)
 	h.rejected = append(h.rejected, h.latest)
@@ -187,7 +197,7 @@ func (h *fleetHistory) failedMigration() {
 
 func (h *fleetHistory) stoppedHalfWay() {
 	h.stage(false, false)
-	h.expect("start --pause-after 1", CodeOK)
+	h.startRun("--pause-after 1", CodeOK)
 	h.fleet.Rest(10 * time.Second)
 	h.expect("restart", CodeRefused)
 	h.rejected, h.rolledBack = append(h.rejected, h.latest), true
