@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -59,11 +60,25 @@ func (v *View) updateAnalysis() Step {
 		return step
 	}
 
+	// A verdict counts only once its member is healthy, which nothing announces.
+	if slices.ContainsFunc(v.Members, v.hasUncountedFinding) {
+		return Step{Wait: 2 * time.Second}
+	}
+
 	// An alarm about crashes can end without a report, so look again later.
 	if slices.ContainsFunc(storedAlarms(&v.Run), ofCrashes) {
 		return Step{Wait: time.Minute}
 	}
 	return Step{}
+}
+
+// hasUncountedFinding reports whether m has reported a bad verdict that is ignored while m is unhealthy.
+func (v *View) hasUncountedFinding(m cluster.Member) bool {
+	result := analysisIn(v.Reports[string(m.ID)])
+	if result == nil || v.isHealthy(m) {
+		return false
+	}
+	return result.Verdict == tracking.VerdictDegraded || result.Verdict == tracking.VerdictFailed
 }
 
 // updateOwnAlarm returns the step that raises, updates or ends the canary alarm for the release of the current run, or

@@ -3,6 +3,7 @@ package decide
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -51,6 +52,30 @@ func TestMembersThatAreGoneKeepTheAlarm(t *testing.T) {
 
 		if ends := why != ""; ends != c.wantEnds {
 			t.Errorf("%d passed, %d gone: alarm ends = %t (%q), want %t", c.passed, c.gone, ends, why, c.wantEnds)
+		}
+	}
+}
+
+// A restarted member can write its report before the leader counts it as healthy, and the record announces only the
+// report. Without a timer, the alarm would never be raised.
+func TestLeaderLooksAgainAtTheVerdictOfAnUnhealthyMember(t *testing.T) {
+	for verdict, wantTimer := range map[string]bool{
+		tracking.VerdictDegraded: true,
+		tracking.VerdictFailed:   true,
+		tracking.VerdictPassed:   false,
+	} {
+		v := alarmed(3, 0)
+		v.Fleet = false
+		v.Members[0].Leader = true
+		v.Members[1].Healthy = false
+		v.Reports["m0001"].Analysis.Verdict = verdict
+		v.Run.Started = time.Unix(1, 0)
+		v.Run.Analysis = tracking.RunAnalysis{Of: "r1", Evidence: v.Reports["m0000"].Analysis}
+
+		step := v.updateAnalysis()
+
+		if hasTimer := step.Wait > 0; step.Do != ActNothing || hasTimer != wantTimer {
+			t.Errorf("verdict %s: the step is %q with a wait of %v, want a timer: %t", verdict, step.Do, step.Wait, wantTimer)
 		}
 	}
 }
