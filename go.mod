@@ -2,7 +2,8 @@ module github.com/leaderlast/leaderlast
 
 go 1.25.0
 
-// Go imposes these versions on every application, so they are the oldest that work. See CONTRIBUTING.md.
+// Go imposes these versions on every application, so they are the oldest that work and have no fixed advisory.
+// See CONTRIBUTING.md.
 require (
 	aead.dev/minisign v0.3.0
 	github.com/google/go-cmp v0.5.9
@@ -16,10 +17,10 @@ require (
 	github.com/spf13/pflag v1.0.7
 	github.com/syndtr/gocapability v0.0.0-20200815063812-42c35b437635
 	go.etcd.io/bbolt v1.3.12 // older versions can read a meta page while it is written
-	golang.org/x/mod v0.13.0
-	golang.org/x/sys v0.21.0
-	golang.org/x/term v0.12.0
-	golang.org/x/text v0.13.0
+	golang.org/x/mod v0.40.0
+	golang.org/x/sys v0.45.0
+	golang.org/x/term v0.43.0
+	golang.org/x/text v0.39.0
 )
 
 require (
@@ -40,6 +41,6 @@ require (
 	github.com/prometheus/client_model v0.2.0 // indirect
 	github.com/prometheus/common v0.26.0 // indirect
 	github.com/prometheus/procfs v0.6.0 // indirect
-	golang.org/x/crypto v0.13.0 // indirect
-	google.golang.org/protobuf v1.28.1 // indirect
+	golang.org/x/crypto v0.52.0 // indirect
+	google.golang.org/protobuf v1.33.0 // indirect
 )
