@@ -18,6 +18,9 @@ const (
 	Sixth  = "43dd3320b74da1d01b37a1efb17a9e0b23a8871b" // adds the observation, alarms, response habits, barrier files
 )
 
+// Oldest is the commit of features.OldestLibrary.
+const Oldest = "912b8194219d115e385287ee484175dca5f62eec"
+
 func released() []string { return []string{First, Second, Third, Fourth, Fifth, Sixth} }
 
 // Number returns the library version of a released commit.
