@@ -127,7 +127,7 @@
 //	plaintext, certfile           reading files that people edit
 //	secret                        recognizing secrets, so that no message repeats them
 //	version                       comparing versions, and deriving release counters from them
-//	backoff, procstat, stable     exponential delays; /proc/PID/stat; sorting
+//	backoff, procstat             exponential delays; /proc/PID/stat
 //	mtls                          mutual TLS between members
 //	localpg, localca              a temporary PostgreSQL and certificate authority for demos and tests
 //

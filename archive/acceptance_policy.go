@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // Defaults for [Policy.MaxSize] and [Policy.MaxUnpacked], in bytes.
@@ -235,7 +233,7 @@ func (p Policy) files(sums []sum, sizes map[string]int64) (files []File, unpacke
 		}
 		files = append(files, File{Name: s.name, Digest: s.digest, Size: size, Platform: platform})
 	}
-	stable.Sort(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 
 	// Every listed file exists, so equal counts mean that no file is unlisted.
 	if len(sizes) == len(files) {

@@ -135,8 +135,6 @@ func check(ctx context.Context, s Store, d Digest, p Policy) (Release, error) {
 }
 
 // Release returns the description of the verified release. The caller may modify the result.
-//
-//go:noinline
 func (v Verified) Release() Release {
 	r := v.release
 	r.Files = slices.Clone(r.Files)

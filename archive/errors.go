@@ -160,8 +160,6 @@ func (e *Error) Remedy() string {
 }
 
 // refuse returns an Error about the file name, or about the whole archive if name is empty.
-//
-//go:noinline
 func refuse(reason, name, detail string) *Error {
 	return &Error{Reason: reason, Name: name, Detail: detail}
 }

@@ -12,8 +12,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A Format is the container format of a release archive.
@@ -59,7 +57,7 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 		return Release{}, refuse(BadInput, "", fmt.Sprintf("there is no format %q", c.Format))
 	}
 	files := slices.Clone(c.Files)
-	stable.Sort(files, func(a, b PackFile) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(files, func(a, b PackFile) int { return strings.Compare(a.Name, b.Name) })
 	if err := checkPackFiles(files); err != nil {
 		return Release{}, err
 	}
@@ -118,8 +116,8 @@ func describePacked(manifest []byte, members []packMember) (Release, []byte, err
 		}
 	}
 
-	stable.Sort(release.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
-	stable.Sort(sums, func(a, b sum) int { return strings.Compare(a.name, b.name) })
+	slices.SortStableFunc(release.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(sums, func(a, b sum) int { return strings.Compare(a.name, b.name) })
 	text := formatSums(sums)
 	release.Sums = DigestOf(text)
 	return release, text, nil

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A Platform is the target for which a binary was built.
@@ -111,7 +109,7 @@ func (r Release) Platforms() []Platform {
 			all = append(all, f.Platform)
 		}
 	}
-	stable.Sort(all, func(a, b Platform) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortStableFunc(all, func(a, b Platform) int { return strings.Compare(a.String(), b.String()) })
 	return all
 }
 

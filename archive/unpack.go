@@ -13,8 +13,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 const (
@@ -98,7 +96,7 @@ func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
 		return []map[string]File{all}
 	}
 
-	stable.Sort(files, func(a, b File) int {
+	slices.SortStableFunc(files, func(a, b File) int {
 		return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Name, b.Name))
 	})
 	var batches []map[string]File

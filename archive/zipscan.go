@@ -6,9 +6,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
-
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // The accepted subset of zip is what archive/zip, Info-ZIP and Python all read identically: one disk, no zip64, and no
@@ -109,7 +108,7 @@ func scanZip(r io.ReaderAt, size, maxUnpacked int64, enclosing folder) (containe
 	}
 
 	// The directory may list the entries in any order, so sort them by their offsets.
-	stable.Sort(z.entries, func(a, b zipEntry) int { return cmp.Compare(a.local, b.local) })
+	slices.SortStableFunc(z.entries, func(a, b zipEntry) int { return cmp.Compare(a.local, b.local) })
 	if err := z.checkContiguous(r, dirAt); err != nil {
 		return nil, err
 	}

@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // probeTimeout is how long a Probe may take: Healthy means that a member answered
@@ -87,7 +86,7 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 // marks the first voter.
 func (s *Static) configured() ([]Member, error) {
 	members := append([]Member{s.Local}, s.Peers...)
-	stable.Sort(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	slices.SortStableFunc(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
 
 	var leader, firstVoter *Member
 	voters := 0

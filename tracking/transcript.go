@@ -33,8 +33,6 @@ func (r *Run) Add(at time.Time, member, typ, text string) {
 
 // Turn returns the progress of member, or nil if member is not currently upgrading. The result points into r.Turns,
 // which copies of a Run share. Modify it only if r is not shared, as after [DecodeRun].
-//
-//go:noinline
 func (r Run) Turn(member string) *Turn {
 	for i := range r.Turns {
 		if r.Turns[i].Member == member {

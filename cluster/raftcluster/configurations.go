@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A listedServer is a server from a raft configuration. It is confirmed if it appears unchanged in every configuration
@@ -76,7 +75,7 @@ func (c *configurations) awaitsBound() bool {
 
 // byID sorts servers by ID, in place.
 func byID(servers []raft.Server) {
-	stable.Sort(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	slices.SortStableFunc(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
 // observe records latest, raft's newest configuration, and works out whether it is committed, which raft does not
@@ -142,7 +141,7 @@ func (c *configurations) list(latest []raft.Server) []listedServer {
 			all = append(all, listedServer{Server: server, confirmed: inAll(possible, server)})
 		}
 	}
-	stable.Sort(all, func(a, b listedServer) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	slices.SortStableFunc(all, func(a, b listedServer) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return all
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -73,7 +72,7 @@ func (m *membership) Members(ctx context.Context) ([]cluster.Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sqlcluster: list the members: %w", err)
 	}
-	stable.Sort(members, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(members, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
 	return members, nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -124,7 +123,7 @@ func (s *servers) order() []string {
 // than maxLearned, it returns at most that many, all of them healthy.
 func (s *servers) preferredMembers() []api.StatusMember {
 	members := slices.Clone(s.known.Members)
-	stable.Sort(members, func(a, b api.StatusMember) int { return preference(&a) - preference(&b) })
+	slices.SortStableFunc(members, func(a, b api.StatusMember) int { return preference(&a) - preference(&b) })
 	if len(members) <= maxLearned {
 		return members
 	}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/secret"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -86,7 +85,7 @@ func (s *Sockets) logClients(requests []Request, conns []*tracker) {
 	if len(requests) == 0 && len(conns) == 0 {
 		return
 	}
-	stable.Sort(conns, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
+	slices.SortStableFunc(conns, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
 
 	paths := joinFirst(requests, func(r Request) string { return fmt.Sprintf("%.200q", r.Method+" "+r.Path) })
 	clients := joinFirst(conns, func(t *tracker) string {

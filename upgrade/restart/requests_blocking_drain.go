@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A Request describes an HTTP request that was still in flight when a drain timed out. See [BusyError].
@@ -74,7 +73,7 @@ func (e *BusyError) Error() string {
 }
 
 func sortByAge(list []Request) {
-	stable.Sort(list, func(a, b Request) int { return cmp.Compare(b.Age, a.Age) })
+	slices.SortStableFunc(list, func(a, b Request) int { return cmp.Compare(b.Age, a.Age) })
 }
 
 // A verdict classifies a connection for a drain.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A transfer is a long request that makes progress: a download, an upload, or a stream other than an event stream. A
@@ -89,7 +88,7 @@ func (s *Sockets) listTransfers() (list []transfer) {
 		list = t.appendTransfers(list, now)
 	}
 
-	stable.Sort(list, func(a, b transfer) int { return cmp.Compare(b.Age, a.Age) })
+	slices.SortStableFunc(list, func(a, b transfer) int { return cmp.Compare(b.Age, a.Age) })
 	return list
 }
 

@@ -57,8 +57,6 @@ const (
 
 // verb returns a cobra RunE function that runs b in a new session. If watches is set, JSON output is a stream of lines
 // rather than one document.
-//
-//go:noinline
 func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		// Even invalid options need a session, which prints the error.

@@ -32,7 +32,7 @@ type row struct {
 }
 
 // basics are small packages without I/O, which all packages except the examples may import.
-var basics = []string{"internal/backoff", "internal/limits", "internal/reasons", "internal/stable"}
+var basics = []string{"internal/backoff", "internal/limits", "internal/reasons"}
 
 // table holds the import rules of single packages. The first matching row applies, and a package without a row is an
 // error, so that each new package is placed deliberately.

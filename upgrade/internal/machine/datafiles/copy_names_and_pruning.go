@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // Parts of the file names of copies; see the package documentation.
@@ -82,7 +80,7 @@ func (l layout) keptCopies() []keptCopy {
 		}
 	})
 
-	stable.Sort(copies, func(a, b keptCopy) int {
+	slices.SortStableFunc(copies, func(a, b keptCopy) int {
 		return cmp.Or(l.ageRank(a)-l.ageRank(b), a.at.Compare(b.at), cmp.Compare(a.path, b.path))
 	})
 	return copies

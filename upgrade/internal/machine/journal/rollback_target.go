@@ -18,8 +18,6 @@ type RollbackTarget struct {
 
 // Target returns the current rollback target, or nil if the journal has none. Once a turn's new binary runs, that is
 // the binary it replaced; otherwise it is the target stored earlier.
-//
-//go:noinline
 func (j Journal) Target() *RollbackTarget {
 	if j.Phase != PhaseRunning {
 		return j.Kept

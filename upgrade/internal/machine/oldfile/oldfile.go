@@ -11,11 +11,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
@@ -97,7 +97,7 @@ func List(p binfile.Program, dir string) []Entry {
 	if other := In(dir, p); other.Path != p.Path {
 		all = append(all, list(other)...)
 	}
-	stable.Sort(all, func(a, b Entry) int { return cmp.Compare(a.Order, b.Order) })
+	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(a.Order, b.Order) })
 	return all
 }
 

@@ -2,12 +2,12 @@ package peer
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/backoff"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -117,7 +117,7 @@ func (p *archiveReader) holders() ([]cluster.Member, error) {
 	}
 
 	p.rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
-	stable.Sort(found, func(a, b cluster.Member) int {
+	slices.SortStableFunc(found, func(a, b cluster.Member) int {
 		return p.source(string(a.ID)).suspect - p.source(string(b.ID)).suspect
 	})
 	return found, nil

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/leaderlast/leaderlast/internal/lazy"
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 var (
@@ -35,7 +35,7 @@ func (f *Feed) normalize() error {
 		return errors.New("its product, serial or expiry is missing or not valid")
 	}
 
-	stable.Sort(f.Releases, func(a, b Release) int { return cmp.Compare(b.Counter, a.Counter) })
+	slices.SortStableFunc(f.Releases, func(a, b Release) int { return cmp.Compare(b.Counter, a.Counter) })
 	versions := map[string]bool{}
 	for i := range f.Releases {
 		r := &f.Releases[i]

@@ -20,7 +20,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
@@ -169,7 +168,7 @@ func (f *Folder) insert(r *feed.Release, d Draft) {
 
 	f.Feed.Releases = append(f.Feed.Releases, *r)
 	f.added = r.Version
-	stable.Sort(f.Feed.Releases, func(a, b feed.Release) int { return cmp.Compare(b.Counter, a.Counter) })
+	slices.SortStableFunc(f.Feed.Releases, func(a, b feed.Release) int { return cmp.Compare(b.Counter, a.Counter) })
 }
 
 // updateNotesAndURLs copies the non-empty notes and archive URLs of r to old, and reports whether old changed.
@@ -275,7 +274,7 @@ func byPlatform(files []archive.PackFile) (builds []build) {
 		ofOtherPlatform := func(f archive.PackFile) bool { return platform(f) != "" && platform(f) != name }
 		builds = append(builds, build{name, slices.DeleteFunc(slices.Clone(files), ofOtherPlatform)})
 	}
-	stable.Sort(builds, func(a, b build) int { return strings.Compare(a.name, b.name) })
+	slices.SortStableFunc(builds, func(a, b build) int { return strings.Compare(a.name, b.name) })
 	return builds
 }
 

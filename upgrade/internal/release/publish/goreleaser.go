@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A Dist describes the contents of GoReleaser's output directory, dist.
@@ -93,7 +92,7 @@ func ReadDist(dir string, servers ...string) (Dist, error) {
 func (d *Dist) addBinaries(dir string, binaries []artifact) error {
 	// The most portable builds come first, so the first build that the loop sees for a platform is its plain build.
 	// Universal binaries come last, and only fill in for missing builds.
-	stable.Sort(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
+	slices.SortStableFunc(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
 
 	plain := plainVariants{}
 	for _, binary := range binaries {

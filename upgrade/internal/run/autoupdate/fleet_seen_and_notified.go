@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
@@ -76,7 +76,7 @@ func (m *fleetState) updateSeen(s *survey) (changed bool) {
 		return s.feed.Find(version) != nil
 	})
 	latestFirst := func(a, b string) int { return cmp.Or(m.Seen[b].Compare(m.Seen[a]), cmp.Compare(a, b)) }
-	for _, key := range stable.Sorted(maps.Keys(unlisted), latestFirst)[:min(len(unlisted), maxUnlisted)] {
+	for _, key := range slices.SortedStableFunc(maps.Keys(unlisted), latestFirst)[:min(len(unlisted), maxUnlisted)] {
 		seen[key] = m.Seen[key]
 	}
 	changed = !maps.EqualFunc(seen, m.Seen, time.Time.Equal)

@@ -15,8 +15,6 @@ import (
 // Local.Unconfirmed, and decides again.
 
 // standing returns the condition that a member's current process has reported, such as being stalled or damaged.
-//
-//go:noinline
 func (v *View) standing(id string) tracking.Standing {
 	if id == v.Self {
 		return v.Local.Standing

@@ -165,8 +165,6 @@ func (v View) eachTurn(judge func(View, tracking.Turn) Step) (combined Step) {
 }
 
 // isLeader reports whether the membership lists id as the leader.
-//
-//go:noinline
 func (v *View) isLeader(id string) bool {
 	m, _ := v.MemberOf(id)
 	return m.Leader

@@ -10,8 +10,6 @@ import (
 // Supports reports whether the process that wrote the last report of member has the feature, which is a name from
 // package features. A list left by an earlier process does not count, because the member may have been rolled back to
 // a binary that preserves the list as an unknown field.
-//
-//go:noinline
 func (v *View) Supports(member, feature string) bool { return supports(v.Reports[member], feature) }
 
 // supports reports whether the process that wrote r has the feature.

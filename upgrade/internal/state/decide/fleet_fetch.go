@@ -31,8 +31,6 @@ const (
 
 // FetchesByWave reports whether the current release was staged to be downloaded wave by wave, and is not fully
 // installed yet.
-//
-//go:noinline
 func (v *View) FetchesByWave() bool {
 	run := &v.Run
 	chosenForRun := run.Fetch.Of != "" && run.Fetch.Of == run.ID

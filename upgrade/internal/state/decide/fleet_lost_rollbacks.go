@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -29,7 +28,7 @@ const ByMemory = "the fleet's members"
 // list and a member's copy. It keeps the latest entry for each of up to maxOutcomes versions, oldest first.
 func MergeOutcomes(a, b []tracking.Outcome) (merged []tracking.Outcome) {
 	newestFirst := slices.Concat(a, b)
-	stable.Sort(newestFirst, func(x, y tracking.Outcome) int {
+	slices.SortStableFunc(newestFirst, func(x, y tracking.Outcome) int {
 		return cmp.Or(y.At.Compare(x.At), cmp.Compare(x.Version, y.Version))
 	})
 

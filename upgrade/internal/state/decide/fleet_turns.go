@@ -172,8 +172,6 @@ func (v *View) lastingTroubleOnTrial(turn tracking.Turn) string {
 }
 
 // memberIDsWhere returns the IDs of the members for which ok reports true.
-//
-//go:noinline
 func memberIDsWhere(members []cluster.Member, ok func(id string) bool) (ids []string) {
 	for _, m := range members {
 		if ok(string(m.ID)) {

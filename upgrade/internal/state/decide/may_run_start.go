@@ -359,8 +359,6 @@ func (v *View) startableFleet(launch Launch) error {
 }
 
 // Union returns a copy of a, followed by the elements of b that a lacks.
-//
-//go:noinline
 func Union(a, b []string) []string {
 	a = slices.Clone(a)
 	for _, s := range b {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -25,7 +24,7 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 		return 0
 	}
 
-	return stable.Sorted(slices.Values(v.Members), func(a, b cluster.Member) int {
+	return slices.SortedStableFunc(slices.Values(v.Members), func(a, b cluster.Member) int {
 		if rank(a) != rank(b) {
 			return rank(a) - rank(b)
 		}

@@ -253,8 +253,6 @@ func (v *View) fillPending(restart *tracking.Restart) {
 }
 
 // editRestart applies edit to a copy of the restart, and returns the step that writes that copy.
-//
-//go:noinline
 func (v View) editRestart(edit func(*tracking.Restart)) Step {
 	restart := *v.Run.Restart
 	restart.Pending = slices.Clone(restart.Pending)

@@ -290,8 +290,6 @@ func (v *View) neverRanOnAll(version string) bool {
 }
 
 // runningVersion returns the version that a member reports running, or "" if it has not reported one.
-//
-//go:noinline
 func (v *View) runningVersion(id string) string {
 	if id == v.Self {
 		return v.Local.Version

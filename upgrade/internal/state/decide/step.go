@@ -63,8 +63,6 @@ const (
 func writeRun(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
 
 // Draft returns a copy of the run for a step to modify. Turns and Log are cloned, and Waiting is cleared.
-//
-//go:noinline
 func (v *View) Draft() tracking.Run {
 	r := v.Run
 	r.Turns = slices.Clone(r.Turns)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -21,8 +20,6 @@ import (
 
 // Finished reports whether member is done with this run: it had its turn, or
 // runs the target already.
-//
-//go:noinline
 func (v *View) Finished(member string) bool {
 	return v.isFinished(v.Reports[member])
 }
@@ -187,5 +184,5 @@ func (v *View) byFitness(due []string) []string {
 	if !slices.ContainsFunc(due, func(id string) bool { return rank(id) != unchanged }) {
 		return due
 	}
-	return stable.Sorted(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })
+	return slices.SortedStableFunc(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })
 }

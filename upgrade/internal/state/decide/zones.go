@@ -3,10 +3,8 @@ package decide
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -42,7 +40,7 @@ func (v *View) byZone(due []string) []string {
 		inZone[zone] = append(inZone[zone], id)
 	}
 
-	stable.Sort(otherZones, strings.Compare)
+	slices.Sort(otherZones)
 	sorted := inZone[currentZone]
 	for _, zone := range otherZones {
 		sorted = append(sorted, inZone[zone]...)

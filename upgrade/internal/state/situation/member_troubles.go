@@ -10,7 +10,6 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -57,7 +56,7 @@ func (m *moment) findTroubles() {
 	for i := range m.Members {
 		m.judge(&m.Members[i])
 	}
-	stable.Sort(m.troubles, func(a, b Trouble) int {
+	slices.SortStableFunc(m.troubles, func(a, b Trouble) int {
 		return slices.Index(troubleOrder, a.Topic) - slices.Index(troubleOrder, b.Topic)
 	})
 }
@@ -390,8 +389,6 @@ func distrusts(m api.StatusMember) bool {
 }
 
 // membersWith returns the IDs of the members that have a problem of one of the given kinds.
-//
-//go:noinline
 func (m *moment) membersWith(kinds ...string) []string {
 	var members []string
 	for _, trouble := range m.troubles {

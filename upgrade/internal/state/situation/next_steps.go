@@ -42,8 +42,6 @@ type plan struct {
 
 // add appends a step, unless its text is empty or the plan already has its command. It notes in the text if the command
 // allows an outage.
-//
-//go:noinline
 func (p *plan) add(text string, command ...string) {
 	if slices.Contains(command, "--allow-outage") && command[0] != "check" {
 		text += " (with an outage)"

@@ -31,8 +31,6 @@ func Ended(s *api.Status) bool { return Finished(s) || runFailed(s) }
 func runFailed(s *api.Status) bool { return is(s, tracking.Failed) }
 
 // is reports whether the run has the given status.
-//
-//go:noinline
 func is(s *api.Status, status tracking.Status) bool { return s.Status == string(status) }
 
 // waitsFor reports whether s reports a wait with the given reason.
@@ -213,8 +211,6 @@ func isLeftBehind(s *api.Status, member *api.StatusMember) bool {
 }
 
 // ids returns the IDs of the members that match.
-//
-//go:noinline
 func ids(s *api.Status, match func(api.StatusMember) bool) []string {
 	var found []string
 	for _, m := range s.Members {

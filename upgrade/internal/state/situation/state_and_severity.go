@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -161,7 +160,7 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 		result.Findings = []Finding{m.outage(result.Serving)}
 	}
 	result.Findings = append(result.Findings, m.findings()...)
-	stable.Sort(result.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
+	slices.SortStableFunc(result.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
 
 	worst := result.Findings[0] // there is always a finding about the run
 	result.Severity = worst.Severity

@@ -15,7 +15,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -201,7 +200,7 @@ func (a *Archive) serverBinary(programFlag string, usualNames []string) (string,
 			platforms = append(platforms, others...)
 		}
 	}
-	stable.Sort(platforms, func(x, y archive.Platform) int { return strings.Compare(x.String(), y.String()) })
+	slices.SortStableFunc(platforms, func(x, y archive.Platform) int { return strings.Compare(x.String(), y.String()) })
 	return binary, slices.Compact(platforms)
 }
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -78,7 +77,7 @@ func busyMembers(v term.View, s *api.Status, except []notable) []notable {
 		}
 		return *m.Since
 	}
-	stable.Sort(busy, func(a, b notable) int { return since(a).Compare(since(b)) })
+	slices.SortStableFunc(busy, func(a, b notable) int { return since(a).Compare(since(b)) })
 	return busy
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -19,7 +18,7 @@ type counts map[string]int
 
 // keys returns the counted names, such as versions or zones, in display order: most members first, and then by name.
 func (c counts) keys() []string {
-	return stable.Sorted(maps.Keys(c), func(a, b string) int { return cmp.Or(c[b]-c[a], strings.Compare(a, b)) })
+	return slices.SortedFunc(maps.Keys(c), func(a, b string) int { return cmp.Or(c[b]-c[a], strings.Compare(a, b)) })
 }
 
 // parts returns a phrase such as "3 on 1.2.0" for each entry, the largest count first. format takes the count and then
@@ -147,7 +146,7 @@ func (c census) zoneParts(s *api.Status) []string {
 	if s.Status != string(tracking.Working) && !situation.Ended(s) {
 		return c.zones.parts("%d in %s")
 	}
-	parts := stable.Sorted(maps.Keys(c.zones), func(a, b string) int {
+	parts := slices.SortedStableFunc(maps.Keys(c.zones), func(a, b string) int {
 		return cmp.Or(min(c.busyIn[b], 1)-min(c.busyIn[a], 1), strings.Compare(a, b))
 	})
 	for i, zone := range parts {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -15,7 +14,7 @@ import (
 // inUpgradeOrder returns a copy of members sorted by progress, with a pending leader last.
 func inUpgradeOrder(members []api.StatusMember) []api.StatusMember {
 	sorted := slices.Clone(members)
-	stable.Sort(sorted, func(a, b api.StatusMember) int { return rank(&a) - rank(&b) })
+	slices.SortStableFunc(sorted, func(a, b api.StatusMember) int { return rank(&a) - rank(&b) })
 	return sorted
 }
 
@@ -56,7 +55,7 @@ func mostUrgentIndexes(members []api.StatusMember, n int) map[int]bool {
 	for i := range byUrgency {
 		byUrgency[i] = i
 	}
-	stable.Sort(byUrgency, func(a, b int) int { return urgency(&members[b]) - urgency(&members[a]) })
+	slices.SortStableFunc(byUrgency, func(a, b int) int { return urgency(&members[b]) - urgency(&members[a]) })
 
 	chosen := make(map[int]bool, n)
 	for _, i := range byUrgency[:n] {

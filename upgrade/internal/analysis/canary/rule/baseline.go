@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
-	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -83,7 +82,7 @@ func (b Baseline) Encode(limit int) []byte {
 
 	use := func(name string) float32 { return b.Routes[name].Recent + b.Routes[name].Open }
 	leastUsedFirst := b.Watched().Names
-	stable.Sort(leastUsedFirst, func(x, y string) int { return cmp.Compare(use(x), use(y)) })
+	slices.SortStableFunc(leastUsedFirst, func(x, y string) int { return cmp.Compare(use(x), use(y)) })
 
 	omitHabits := func(name string) { b.Routes[name] = b.Routes[name].withoutHabits() }
 	omitProfile := func(name string) { b.Routes[name] = Profile{} }
