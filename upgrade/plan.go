@@ -38,7 +38,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	if err != nil {
 		return PlanReport{}, record.Unavailable(err)
 	}
-	peerReports := o.askVersions(ctx, &view)
+	o.askVersions(ctx, &view)
 
 	aboutStaged := opt.Head == nil
 	if aboutStaged && checked.Archive == nil && !upgradePending(&view.Run) {
@@ -54,7 +54,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	p.listSteps()
 	p.report.Waves = o.planWaves(ctx, view, rules, opt, p.report, p.pending)
 	p.describeRestarts(ctx)
-	p.report.Data = o.data.Describe(ctx, &p.report, peerReports)
+	p.report.Data = o.data.Describe(ctx, &p.report)
 	p.describeAnalysis(ctx)
 	p.describeOlderLibraries(ctx)
 
@@ -231,13 +231,11 @@ func (p *planner) describeAnalysis(ctx context.Context) {
 	bakeTime := cmp.Or(p.opt.BakeTime, o.c.BakeTime)
 	if bakeTime > 0 || analyzed {
 		observation := bake.Plan{
-			Length:       bakeTime,
-			To:           cmp.Or(p.report.To, "the release"),
-			OlderLibrary: p.releaseLacks(ctx, features.DataCopies),
-			Copies:       o.data.Copies(),
-			NoRollback:   o.c.StartLimit < 0,
-			Vouched:      o.checker.Vouches(),
-			Unchecked:    o.data.LacksHook(ctx),
+			Length:     bakeTime,
+			To:         cmp.Or(p.report.To, "the release"),
+			NoRollback: o.c.StartLimit < 0,
+			Vouched:    o.checker.Vouches(),
+			Unchecked:  o.data.LacksHook(ctx),
 		}
 		p.report.Bake = observation.Describe(p.view)
 	}

@@ -58,17 +58,16 @@ func (s *Started) preview() *guard.Preview {
 func dataStart(version string, preview *guard.Preview) datafiles.Start {
 	state := &preview.Journal
 	return datafiles.Start{
-		Program:          preview.Program,
-		UpgradedFrom:     preview.UpgradedFrom,
-		PutBackFrom:      preview.PutBackFrom,
-		Run:              state.Run,
-		Rollback:         state.IsRollback() && preview.UpgradedFrom != "",
-		PreviousIsLegacy: state.Run != "" && !state.KeepsCopies,
-		Optional:         state.CopyOptional,
-		Baked:            state.Bake.HasRemoved(preview.PutBackFrom),
-		Vouched:          state.VouchedFor == version,
-		Strict:           state.Databases.Concerns(version),
-		Progress:         func() {},
+		Program:      preview.Program,
+		UpgradedFrom: preview.UpgradedFrom,
+		PutBackFrom:  preview.PutBackFrom,
+		Run:          state.Run,
+		Rollback:     state.IsRollback() && preview.UpgradedFrom != "",
+		Optional:     state.CopyOptional,
+		Baked:        state.Bake.HasRemoved(preview.PutBackFrom),
+		Vouched:      state.VouchedFor == version,
+		Strict:       state.Databases.Concerns(version),
+		Progress:     func() {},
 	}
 }
 

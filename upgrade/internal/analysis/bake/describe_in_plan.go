@@ -11,23 +11,16 @@ import (
 
 // A Plan holds the facts about a planned upgrade that affect its bake time.
 type Plan struct {
-	Length       time.Duration // the bake time
-	Vouched      bool          // as in observation.Facts
-	Unchecked    bool          // the server has a database without a hook
-	To           string        // the new version
-	OlderLibrary bool          // the new binary has an older library version, without a bake time
-	Copies       bool          // the library keeps copies of the data
-	NoRollback   bool          // StartLimit disables automatic rollback
+	Length     time.Duration // the bake time
+	Vouched    bool          // as in observation.Facts
+	Unchecked  bool          // the server has a database without a hook
+	To         string        // the new version
+	NoRollback bool          // StartLimit disables automatic rollback
 }
 
 // Describe returns the sentences of an upgrade plan that explain the bake time, and its limitations for the members of
 // v.
 func (p Plan) Describe(v *decide.View) []string {
-	if p.OlderLibrary {
-		return []string{p.To + " has an earlier version of the library, without bake time support: " +
-			"it is not monitored after the run"}
-	}
-
 	// Without a bake time, the release is still observed for crashes. They cause a rollback only if a hook vouches for
 	// the data, and automatic rollback is on.
 	if p.Length <= 0 {
@@ -58,10 +51,6 @@ func (p Plan) Describe(v *decide.View) []string {
 	sentences = append(sentences, "with an earlier version of the library, "+strings.Join(older, " and ")+
 		" cannot continue the bake time in a retry, or request the rollback or raise the alarm "+
 		"after a local rollback: the other members do that")
-	if p.Copies {
-		sentences = append(sentences,
-			"that version might overwrite the data with the copy, so a failure there only raises the alarm")
-	}
 	return sentences
 }
 

@@ -28,14 +28,8 @@ func TestPlanListsLimitations(t *testing.T) {
 		want []string // a part of each sentence
 	}{
 		"plain": {
-			plan: bake.Plan{Copies: true},
 			m2:   withBake,
 			want: []string{"1.1.0 is monitored for 1h0m0s, and " + rolledBack},
-		},
-		"to an earlier library": {
-			plan: bake.Plan{OlderLibrary: true},
-			m2:   withBake,
-			want: []string{"is not monitored"},
 		},
 		"a negative StartLimit": {
 			plan: bake.Plan{NoRollback: true},
@@ -45,11 +39,6 @@ func TestPlanListsLimitations(t *testing.T) {
 		"an earlier member": {
 			m2:   withoutBake,
 			want: []string{rolledBack, earlier},
-		},
-		"an earlier member and copies": {
-			plan: bake.Plan{Copies: true},
-			m2:   withoutBake,
-			want: []string{rolledBack, earlier, alarm},
 		},
 	}
 	for name, tc := range tests {

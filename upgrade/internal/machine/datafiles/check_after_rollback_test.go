@@ -109,7 +109,7 @@ func TestOldCopyIsNotRestoredUnasked(t *testing.T) {
 		if start.PutBackFrom != "" {
 			s.must(s.as("").Withhold("2", "1"))
 			if exists(s.Path + ".copy.1") {
-				t.Error("a program of an earlier version would restore the copy, or remove it")
+				t.Error("the copy has no dated name")
 			}
 		}
 		for range 2 {

@@ -42,7 +42,7 @@ func (s *Set) finishTrial(l layout, n note) (note, error) {
 
 // dropTrialCopies removes the copies that only the trial of version needed, according to the stored state.
 func (l layout) dropTrialCopies(state note, version string) error {
-	// A previous binary with an older library version got two copies. One is enough now, under the usual name.
+	// The stored state may name a second copy. One is enough now, under the usual name.
 	for _, kept := range l.keptCopies() {
 		if kept.path != state.Copy {
 			continue

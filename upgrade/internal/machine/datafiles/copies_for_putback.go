@@ -8,9 +8,9 @@ import (
 // This file supports the put-back command, which runs in a separate process, without the application's hooks.
 
 // Returned returns the version that was last rolled back to and the state of its data, or empty strings if there has
-// been no rollback since the last trial began. The data counts as unchecked while a copy is being restored, and after a
-// rollback to an older library version, which records nothing. The put-back command uses the result to decide whether
-// the data still needs restoring.
+// been no rollback since the last trial began. The data counts as unchecked while a copy is being restored, and while
+// the stored state names a second copy. The put-back command uses the result to decide whether the data still needs
+// restoring.
 func (s *Set) Returned() (version, outcome string) {
 	l := s.layout()
 	n, _ := l.readNote() // read the data's state file; any later change reports the error
@@ -55,7 +55,7 @@ func (s *Set) Judged(version string) (judged bool, refused string) {
 
 // Withhold prevents the version to from automatically restoring its outdated copy, when the operator rolls back to it
 // long after the trial of the version from. That would lose all writes since. It also moves all copies to timestamped
-// names, so that older library versions neither restore nor remove them.
+// names, so that no binary restores or removes them by itself.
 func (s *Set) Withhold(from, to string) error {
 	l := s.layout()
 	n, err := l.readNote()

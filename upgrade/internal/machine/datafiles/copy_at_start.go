@@ -12,12 +12,11 @@ type Start struct {
 	UpgradedFrom string // the previous version, if this one is on trial
 	PutBackFrom  string // the failed version, if this one was restored by a local rollback
 
-	Run              string // ID of the trial's run
-	Rollback         bool   // the trial belongs to a rollback
-	PreviousIsLegacy bool   // the previous binary has an older library version
-	Optional         bool   // the operator has agreed to a trial without a copy
-	Baked            bool   // PutBackFrom failed in its bake time, so the copy must not be restored
-	Beside           bool   // another process is using the data
+	Run      string // ID of the trial's run
+	Rollback bool   // the trial belongs to a rollback
+	Optional bool   // the operator has agreed to a trial without a copy
+	Baked    bool   // PutBackFrom failed in its bake time, so the copy must not be restored
+	Beside   bool   // another process is using the data
 
 	Vouched bool // a hook of the last binary has confirmed that this version can read the data
 	Strict  bool // the data is a database, which this version must not open if it has changed and nobody vouches
@@ -189,10 +188,6 @@ func (l layout) resume(version string, rollback bool) (note, error) {
 // copyForPrevious copies the data for a rollback to the previous version. It copies only once per trial, since an
 // earlier start may have damaged the data. The previous binary has ensured that no older copy is at the path.
 func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
-	if start.PreviousIsLegacy { // the previous binary has an older version of this library
-		return s.copyForLegacy(l, n, start)
-	}
-
 	path := l.copyPath(start.UpgradedFrom)
 	// A power failure may have left a finished copy under its temporary name. restoreName renames it to path.
 	if err := restoreName(path); err != nil || exists(path) {

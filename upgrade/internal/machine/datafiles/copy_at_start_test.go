@@ -3,6 +3,7 @@ package datafiles
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -68,7 +69,7 @@ func TestRollbackChecks(t *testing.T) {
 		s.put("good a")
 		d := s.upgrade(s.start("1", Start{}), "2", c.data)
 		d.Confirmed()
-		s.must(d.BeginTurn(false))
+		s.must(d.BeginTurn())
 		d, err := s.try("1", Start{UpgradedFrom: "2", Rollback: true, Run: "back"})
 		if c.outcome != "" {
 			s.must(err)
@@ -98,27 +99,43 @@ func TestBackAndForth(t *testing.T) {
 	for range 3 {
 		d = s.upgrade(d, "2", "good, more")
 		d.Confirmed()
-		s.must(d.BeginTurn(false))
+		s.must(d.BeginTurn())
 		d = s.start("1", Start{UpgradedFrom: "2", Rollback: true, Run: "back"})
 		d.Confirmed()
 		s.wantKept("good, more; copy.2: good, more")
 	}
 }
 
-// An older library version removes its copy after a rollback, and all other copies during its trial.
-func TestOlderLibraryVersions(t *testing.T) {
-	each(t, func(t *testing.T, form string) {
-		s, trial := newSite(t, form), Start{UpgradedFrom: "1", PreviousIsLegacy: true, Run: "a"}
-		s.put("good")
-		s.start("2", trial)
-		s.put("broken")
-		d := s.start("2", trial)
-		s.wantKept("broken; saved.1: good; copy.1: good")
-		d.Confirmed()
-		s.wantKept("broken; copy.1: good")
-		s.must(d.BeginTurn(true))
-		s.wantKept("broken; saved.1: good")
-	})
+// A trial that library version 0.7.0 began after 0.2.0 has a second copy, which the state file names.
+func TestStoredSecondCopy(t *testing.T) {
+	s := newSite(t, file)
+	s.put("broken")
+	second := s.Path + ".saved.1.20260102T030405.000000000Z"
+	put(t, second, "good", file)
+	stored := `{"trial":"a","copy":"` + filepath.Base(second) + `"}`
+	s.must(os.WriteFile(notePath(s.Path), []byte(stored), 0o600))
+
+	if version, outcome := s.as("").Returned(); version != "1" || outcome != tracking.DataUnchecked {
+		t.Errorf("Returned() = %q, %q, want 1, %q", version, outcome, tracking.DataUnchecked)
+	}
+
+	s.start("2", Start{UpgradedFrom: "1", Run: "a"}).Confirmed()
+	s.wantKept("broken; copy.1: good")
+}
+
+// Library version 0.2.0 stored its copy next to a data path that is a symbolic link.
+func TestStoredCopyBesideLink(t *testing.T) {
+	s := newSite(t, file)
+	link := filepath.Join(t.TempDir(), "link")
+	s.must(os.Symlink(s.Path, link))
+	s.put("broken")
+	put(t, link+".copy.1", "good", file)
+
+	path, found := New(Config{Path: link, Version: "2"}, "").CopyFor("1")
+
+	if !found || get(t, path) != "good" {
+		t.Errorf("CopyFor(1) = %q, %v, want the copy next to the link", path, found)
+	}
 }
 
 // Without space for a copy the trial does not start, unless the operator has skipped that check.

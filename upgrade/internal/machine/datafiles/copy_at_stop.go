@@ -73,10 +73,8 @@ func (s *Set) clearOwnCopy(l layout) error {
 }
 
 // BeginTurn prepares for the replacement of the binary while the server is still serving. It clears the last rollback's
-// outcome, frees the path for a new copy, and reserves space for a restore. If the next binary has an older library
-// version (legacy), BeginTurn also moves all data copies to timestamped names, since that binary would otherwise remove
-// them.
-func (s *Set) BeginTurn(legacy bool) error {
+// outcome, frees the path for a new copy, and reserves space for a restore.
+func (s *Set) BeginTurn() error {
 	l := s.layout()
 	state, err := l.readNote()
 	if err != nil {
@@ -102,11 +100,6 @@ func (s *Set) BeginTurn(legacy bool) error {
 
 	if err := s.clearOwnCopy(l); err != nil {
 		return err
-	}
-	if legacy {
-		if err := l.dateAll(anyVersion); err != nil {
-			return err
-		}
 	}
 
 	if s.NoCopy {

@@ -129,7 +129,7 @@ func (l layout) latest(version string) (k keptCopy, found bool) {
 }
 
 // addDate preserves the data copy k by adding a timestamp to its file name, unless it has one, and returns its path. A
-// later trial does not mistake such a copy for its own, and older library versions do not remove it.
+// later trial does not mistake such a copy for its own.
 func (l layout) addDate(k keptCopy) (string, error) {
 	if k.infix != copyInfix {
 		return k.path, nil

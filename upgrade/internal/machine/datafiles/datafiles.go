@@ -65,8 +65,7 @@ func (s *Set) ComparesFormats() bool { return s.Format != nil && !s.NoCopy }
 // New returns the Set for c, resolving relative paths against dir. It does not access the disk.
 func New(c Config, dir string) *Set {
 	s := &Set{Config: c}
-	name := filepath.Base(filepath.Clean(c.Path))
-	s.where = location{Path: absolute(dir, c.Path), Nameless: name == "." || name == ".."}
+	s.where = location{Path: absolute(dir, c.Path)}
 	for _, path := range c.Skip {
 		s.where.Skip = append(s.where.Skip, absolute(dir, path))
 	}

@@ -4,12 +4,10 @@
 // All state is on disk, in these files next to the data:
 //
 //	NAME.copy.VERSION        the data as VERSION left it before another binary started
-//	NAME.saved.VERSION.TIME  such a copy under a dated name, which older library versions ignore
+//	NAME.saved.VERSION.TIME  such a copy under a dated name, which is kept for the operator
 //	NAME.aside.TIME          data that a copy has replaced; only a commit removes it
 //	.NAME.copies.json        the note: the outcome of the last rollback, and any move in progress
 //	.NAME.copies.json.spare  space reserved for the note during a trial
-//
-// In this package, a legacy binary is one built with an older library version, which lacks [Mark].
 //
 // # Detected databases
 //
@@ -35,13 +33,12 @@
 //
 //   - Data is moved file by file, and every start first completes an interrupted move; see move.go.
 //   - Restoring works on a full disk, because the old process reserves space for the note beforehand.
-//   - In a rollback the outgoing process restores the data, after Stop, because the target may be a legacy binary. That
-//     takes only renames, so it fits into the time allowed for the restart. If the outgoing binary starts again
-//     instead, or is reinstalled, it undoes the restore. In a hand-over the data is closed too late, so the target
-//     restores it at startup.
+//   - In a rollback the outgoing process restores the data, after Stop, because the target may lack the setting for
+//     it. That takes only renames, so it fits into the time allowed for the restart. If the outgoing binary starts
+//     again instead, or is reinstalled, it undoes the restore. In a hand-over the data is closed too late, so the
+//     target restores it at startup.
 //   - A copy is restored automatically only after a trial, when it is minutes old, and only if the data has changed and
-//     no hook vouches for it. put-back of an accepted binary first gives the copy a dated name, which also hides it
-//     from legacy binaries.
+//     no hook vouches for it. put-back of an accepted binary first gives the copy a dated name.
 //   - No run restarts a binary into itself, so restoring only the data is left to put-back.
 //   - If the data is replicated (cluster.Member.Replicated), the operator cannot restore it. After a trial, a member's
 //     local data is still restored, unless one of its files is named like a raft store (raft..., snapshots, or a

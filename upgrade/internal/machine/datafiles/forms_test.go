@@ -142,7 +142,7 @@ func (s *site) start(version string, start Start) *Set {
 // upgrade starts version on trial after from, and lets it write text.
 func (s *site) upgrade(from *Set, version, text string) *Set {
 	s.Helper()
-	s.must(from.BeginTurn(false))
+	s.must(from.BeginTurn())
 	d := s.start(version, Start{UpgradedFrom: from.Version, Run: version})
 	s.put(text)
 	return d

@@ -38,8 +38,10 @@ func (w location) layout() layout {
 	}
 	l.home = chooseHome(l.path, besideBinary)
 
-	// Existing copies may be in any of these places. legacyHome is the one that older library versions use.
-	for _, home := range []string{l.home, l.path, l.legacyHome(), besideBinary} {
+	// Existing copies may be in any of these places. Library version 0.2.0 stored them next to a data path that is a
+	// symbolic link, rather than next to its target.
+	besideLink := resolveDir(l.Path)
+	for _, home := range []string{l.home, l.path, besideLink, besideBinary} {
 		if home != "" && !slices.Contains(l.homes, home) {
 			l.homes = append(l.homes, home)
 		}
@@ -84,25 +86,6 @@ func resolveInside(dir string, paths []string) []string {
 		}
 	}
 	return inside
-}
-
-// legacyHome returns the path prefix of data copies as older library versions compute it, so that their copies can be
-// found. They do not resolve a data path that is itself a symbolic link.
-func (l layout) legacyHome() string { return resolveDir(l.Path) }
-
-// legacyCanCopy reports whether a binary with an older library version could copy the data. Otherwise it would refuse
-// to start its trial. It needs a writable parent directory, and a configured path that does not end in "." or ".."
-// (Nameless).
-func (l layout) legacyCanCopy() bool { return !l.Nameless && mayWrite(filepath.Dir(l.Path)) == nil }
-
-// legacyCanRestore reports whether a binary with an older library version could restore a copy, which it does by
-// renaming the data as a whole. That requires a path that can be renamed, no excluded files, and copies that are stored
-// next to the data.
-func (l layout) legacyCanRestore() bool {
-	if l.Nameless || len(l.skip) > 0 {
-		return false
-	}
-	return canCreateBeside(l.legacyHome()) && l.home == l.path
 }
 
 // skips reports whether path, which is inside the data directory, is excluded from copying and restoring.

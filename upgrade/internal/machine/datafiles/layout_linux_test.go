@@ -34,7 +34,7 @@ func (s *site) failAndRollBack() {
 	if need := old.Needs(); need.Obstacle != nil || need.Bytes == 0 {
 		s.Errorf("the check finds %+v", need)
 	}
-	s.must(errors.Join(old.Announce(false), old.BeginTurn(false)))
+	s.must(errors.Join(old.Announce(false), old.BeginTurn()))
 	s.start("2", Start{UpgradedFrom: "1"})
 	s.overwrite("bad")
 	d := s.start("1", Start{PutBackFrom: "2"})
@@ -136,9 +136,6 @@ func TestBinaryInsideDataDirectory(t *testing.T) {
 	s.must(old.Prepare(Start{Program: s.binary}))
 	old.Exclude("upgrades") // as the engine does, long after the start
 	s.must(old.Announce(false))
-	if need := old.Needs(); need.EarlierCopies || need.EarlierRestores {
-		t.Errorf("a program of an earlier version is trusted with them: %+v", need)
-	}
 	s.start("2", Start{UpgradedFrom: "1"})
 	s.overwrite("bad")
 	write("after")

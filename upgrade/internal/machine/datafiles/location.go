@@ -13,13 +13,11 @@ import (
 )
 
 // A location records where the application's data is. It is stored next to the binary, for the put-back command and for
-// startup, which handles the data before the application has configured the engine's other files. It cannot be in the
-// journal, where older library versions drop unknown fields.
+// startup, which handles the data before the application has configured the engine's other files.
 type location struct {
 	Of         string   `json:"of"` // in the stored file, the binary's path; detects a copied directory
 	Path       string   `json:"path"`
 	Skip       []string `json:"skip,omitempty"`
-	Nameless   bool     `json:"nameless,omitempty"` // the configured path ends in "." or ".."
 	Replicated bool     `json:"replicated_data,omitempty"`
 
 	binary    string   // path of the binary; "" if unknown

@@ -101,7 +101,7 @@ func TestLookingAtADatabaseKeepsItsLocks(t *testing.T) {
 	set.OpenDatabase()
 	set.Needs()
 	set.Status("1")
-	if err := set.BeginTurn(false); err != nil {
+	if err := set.BeginTurn(); err != nil {
 		t.Fatal(err)
 	}
 

@@ -45,7 +45,7 @@ func TestOutwardLinks(t *testing.T) {
 		s.must(os.Symlink(target, filepath.Join(s.Path, name)))
 	}
 	need := s.as("1").Needs()
-	got := strings.ReplaceAll(strings.Join(need.Links, " "), need.Path, "")
+	got := strings.ReplaceAll(strings.Join(need.Links, " "), s.Path, "")
 	if got != "/a\x1b\n /dangling /via /wal/out" {
 		t.Fatalf("links = %q", got)
 	}

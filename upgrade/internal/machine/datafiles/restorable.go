@@ -19,7 +19,7 @@ func Restorable(member string, s *api.StatusData, to string) *api.Refusal {
 
 	switch {
 	case s == nil:
-		refusal.Message = member + " keeps no copies of its data, or has an earlier version of the library"
+		refusal.Message = member + " keeps no copies of its data"
 	case s.Replicated:
 		refusal.Reason = reasons.DataReplicated
 		refusal.Message = member + " does not restore a copy: " + ErrReplicated.Error()

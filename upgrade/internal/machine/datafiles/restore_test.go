@@ -13,7 +13,7 @@ func (s *site) migrated() *Set {
 	s.put("good a")
 	d := s.upgrade(s.start("1", Start{}), "2", "bad b")
 	d.Confirmed()
-	s.must(d.BeginTurn(false))
+	s.must(d.BeginTurn())
 	return d
 }
 
@@ -46,7 +46,7 @@ func TestRestore(t *testing.T) {
 			s.put("good, more a")
 			return s.start("2", Start{PutBackFrom: "1"})
 		}, "bad b; aside.: good, more a; copy.1: good a", tracking.DataKept},
-		"installed manually, much later": {false, func(s *site) *Set { // after an older library version
+		"installed manually, much later": {false, func(s *site) *Set {
 			s.put("good, more a")
 			return s.start("2", Start{})
 		}, "good, more a; aside.: bad b", ""},

@@ -12,7 +12,6 @@ import (
 
 // Needs describes the requirements for copying the data, and any obstacles.
 type Needs struct {
-	Path   string // path of the data
 	Dir    string // directory in which the copy is made
 	Bytes  int64  // disk usage of the data
 	Files  int64
@@ -20,28 +19,17 @@ type Needs struct {
 
 	Links    []string // symbolic links whose targets are outside the data, and are not copied
 	Obstacle error    // why the data cannot be copied or restored; nil if it can
-
-	// Whether a binary with an older library version could copy and restore the data.
-	EarlierCopies, EarlierRestores bool
 }
 
 // Needs determines the space and permissions required to copy the data. It is safe to call while the data is open.
 func (s *Set) Needs() Needs {
 	l := s.layout()
-	// "Earlier" and "legacy" refer to a binary with an older library version, which supports fewer data locations.
-	needs := Needs{
-		Path:            l.path,
-		Dir:             filepath.Dir(l.home),
-		EarlierCopies:   l.legacyCanCopy(),
-		EarlierRestores: l.legacyRestoresInPlace(),
-	}
+	needs := Needs{Dir: filepath.Dir(l.home)}
 	if !exists(needs.Dir) { // it would be created in its parent
 		needs.Dir = filepath.Dir(needs.Dir)
 	}
 
-	if s.NoCopy || !exists(l.path) { // there is nothing to copy, so no version can fail at it
-		needs.EarlierCopies = true
-		needs.EarlierRestores = true
+	if s.NoCopy || !exists(l.path) { // there is nothing to copy
 		return needs
 	}
 
@@ -66,12 +54,6 @@ func (s *Set) Needs() Needs {
 		return nil
 	})
 	return needs
-}
-
-// legacyRestoresInPlace reports whether a binary with an older library version can restore the data, and looks for its
-// copy next to the resolved path. It does not if the data path is itself a symbolic link.
-func (l layout) legacyRestoresInPlace() bool {
-	return l.legacyCanRestore() && l.legacyHome() == l.path
 }
 
 // checkCopyable returns why the file or directory at path could not be copied and restored, or nil. It adds its owner

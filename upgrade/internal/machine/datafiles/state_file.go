@@ -28,8 +28,8 @@ type note struct {
 	// Refused is the reason why the last start refused to open the data.
 	Refused string `json:"refused,omitempty"`
 
-	// Trial is the ID of the run to which Copy and Uncopied apply. Copy is the path of the extra copy made for a
-	// previous binary with an older library version. Uncopied is set if the trial proceeds without a copy.
+	// Trial is the ID of the run to which Copy and Uncopied apply. Uncopied is set if the trial proceeds without a
+	// copy. Copy is the path of a second copy, which library versions up to 0.7.0 stored for a previous binary of 0.2.0.
 	Trial    string `json:"trial,omitempty"`
 	Copy     string `json:"copy,omitempty"`
 	Uncopied bool   `json:"uncopied,omitempty"`

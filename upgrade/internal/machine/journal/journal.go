@@ -69,7 +69,7 @@ type Journal struct {
 	Predecessor Predecessor `json:"predecessor,omitzero"`
 
 	Excused bool `json:"excused,omitempty"` // the failure is not the fault of New
-	// Unlike older library versions, Old checks the data before it removes its copy.
+	// KeepsCopies is always set. Library version 0.7.0 would otherwise copy the data in a way that suits 0.2.0.
 	KeepsCopies  bool `json:"keeps_copies,omitempty"`
 	CopyOptional bool `json:"copy_optional,omitempty"` // the trial proceeds if the data cannot be copied
 

@@ -2,7 +2,6 @@ package precheck
 
 import (
 	"context"
-	"path/filepath"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -52,41 +51,10 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 			"Give "+sysinfo.CurrentUser()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
 	}
 
-	space := passes("there is nothing to copy")
-	if need.Files > 0 {
-		space = p.spaceForData(need)
+	if need.Files == 0 {
+		return passes("there is nothing to copy")
 	}
-	if space.Result == api.Fail {
-		return space
-	}
-
-	// Older library versions can copy and restore the data only in some locations. That matters only if the next
-	// binary is known to have such a version.
-	suitsEveryVersion := need.EarlierCopies && need.EarlierRestores
-	if suitsEveryVersion || p.NextIsLegacy == nil || !p.NextIsLegacy() {
-		return space
-	}
-
-	// The next binary has an older library version, which does not support this location.
-	return legacyDataFailure(need)
-}
-
-// legacyDataFailure returns the finding for a next binary whose older library version cannot copy the data that need
-// describes, or cannot restore it.
-func legacyDataFailure(need datafiles.Needs) finding {
-	if !need.EarlierCopies {
-		f := fails("The new binary could not copy the data, and would not start.",
-			"it has an earlier version of the library, which needs to write next to "+need.Path,
-			"Build it with this version of the library, or let the server write to "+filepath.Dir(need.Path)+".", "")
-		f.Hopeless = true
-		return f
-	}
-
-	f := fails("The new binary could not safely restore a copy of the data.",
-		"it has an earlier version of the library, and "+need.Path+" is a mount point or a link, or holds upgrade files",
-		"Make a backup first, and build the next release with this version of the library.", "")
-	f.Warns = true
-	return f
+	return p.spaceForData(need)
 }
 
 // spaceForData checks that a copy of the data fits on its disk, together with the new binary if that is on the same

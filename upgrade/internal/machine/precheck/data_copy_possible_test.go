@@ -10,15 +10,11 @@ import (
 )
 
 func TestDataCopyWarnsOfALink(t *testing.T) {
-	need := datafiles.Needs{Links: []string{"/srv/store/db"}, EarlierCopies: true}
+	need := datafiles.Needs{Links: []string{"/srv/store/db"}}
 	m := Machine{Data: func() datafiles.Needs { return need }}
-	for _, earlier := range []bool{false, true} {
-		m.NextIsLegacy = func() bool { return earlier }
-		f := m.dataCopy(t.Context())
-		if f.Result != api.Fail || !f.Warns || !strings.Contains(f.Seen, `"/srv/store/db"`) ||
-			strings.Contains(f.Seen, "earlier version") != earlier {
-			t.Errorf("earlier library %v: %+v", earlier, f)
-		}
+	f := m.dataCopy(t.Context())
+	if f.Result != api.Fail || !f.Warns || !strings.Contains(f.Seen, `"/srv/store/db"`) {
+		t.Errorf("got %+v, want a warning that names the link", f)
 	}
 	need.Obstacle = errors.New("permission denied")
 	if f := m.dataCopy(t.Context()); f.Result != api.Fail || f.Warns {

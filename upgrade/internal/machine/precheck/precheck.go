@@ -72,10 +72,9 @@ type Machine struct {
 	Privileges     *startup.Privileges         // the privileges of the process at startup; nil if unknown
 	Grant          Grant                       // the capabilities that the binary granted at startup
 
-	Data         func() datafiles.Needs // inspects the application's data; nil if the library does not copy it
-	Unvouched    []string               // the application's databases, if no hook can vouch for them after a rollback
-	LateData     string                 // the setting about the data that was made too late, or ""
-	NextIsLegacy func() bool            // reports whether the next binary has an older library version; may be nil
+	Data      func() datafiles.Needs // inspects the application's data; nil if the library does not copy it
+	Unvouched []string               // the application's databases, if no hook can vouch for them after a rollback
+	LateData  string                 // the setting about the data that was made too late, or ""
 
 	Withdrawn func(version string) string // returns why the feed withdrew a release, or ""; nil without a feed
 

@@ -13,8 +13,7 @@
 //   - As root it switches to the server's user, so that this user still owns the journal. It returns to root only to
 //     find and signal processes, since /proc closes one that has capabilities or forbids core dumps to its own user.
 //   - A supervisor may start the server at any moment. The command therefore holds a lock that every start waits for
-//     before reading the journal, and kills any process started from the removed binary meanwhile. Older library
-//     versions do not wait, and are only killed.
+//     before reading the journal, and kills any process started from the removed binary meanwhile.
 //
 // # Accepted binaries
 //

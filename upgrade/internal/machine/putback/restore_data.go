@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -197,14 +196,8 @@ func (p *Plan) dataAfter(ctx context.Context, seen bool) (d *api.StatusData, ref
 	ctx, cancel := context.WithTimeout(ctx, dataCheckTimeout)
 	defer cancel()
 
-	// Older library versions record no decision.
-	judges := false
-	if seen {
-		judges, _ = features.Binary{Path: p.Program}.Supports(features.DataCopies)
-	}
-
 	judged, refused := p.data.Judged(p.To)
-	for judges && !judged && wait.For(ctx, 20*time.Millisecond) == nil {
+	for seen && !judged && wait.For(ctx, 20*time.Millisecond) == nil {
 		judged, refused = p.data.Judged(p.To)
 	}
 	status := p.data.Status(p.To)

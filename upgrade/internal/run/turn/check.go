@@ -81,26 +81,7 @@ func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check
 	if data := c.Data.toCopy(m.Unvouched); len(data) > 0 {
 		m.Data = data.Needs
 	}
-
-	askLegacy := m.NextIsLegacy
-	if askLegacy == nil { // no check asks whether the next binary has an older library version
-		return m.Run(ctx)
-	}
-
-	// Before the next binary is probed, askLegacy only guesses from a marker in the file. Compression can hide that
-	// marker, so remember the answer that the checks were given.
-	var lastAnswer atomic.Bool // atomic because a check that times out continues in the background
-	m.NextIsLegacy = func() bool {
-		lastAnswer.Store(askLegacy())
-		return lastAnswer.Load()
-	}
-	checks := m.Run(ctx)
-
-	// The checks have now probed the binary. If they wrongly took it for a legacy one, they must run again.
-	if lastAnswer.Load() && !askLegacy() {
-		return m.Run(ctx)
-	}
-	return checks
+	return m.Run(ctx)
 }
 
 // KeepsCapabilities returns a refusal if the binary has lost file capabilities, unless skip covers that check.
@@ -125,13 +106,12 @@ func (c *Checker) readable(ctx context.Context, version string) error {
 
 // machineFor returns a description of this machine for checking whether it can install rel, which is in the store. rel
 // may be zero.
-func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []string) precheck.Machine {
+func (c *Checker) machineFor(rel archive.Verified, skip []string) precheck.Machine {
 	m := c.machine(skip)
 	if !rel.IsZero() {
 		r := rel.Release()
 		m.Release = &r
 		m.Staged = true
-		m.NextIsLegacy = func() bool { return c.releaseLacks(ctx, rel, features.DataCopies) }
 	}
 	return m
 }
@@ -139,14 +119,14 @@ func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []s
 // ForUpload returns a refusal if this machine could never install an upload. Skippable checks are deferred to the start
 // of the run. rel is zero before the upload is read.
 func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []string) error {
-	return precheck.Refuse(c.runChecks(ctx, c.machineFor(ctx, rel, precheck.SkippedInStaging(skip))))
+	return precheck.Refuse(c.runChecks(ctx, c.machineFor(rel, precheck.SkippedInStaging(skip))))
 }
 
 // ForRun runs all checks for the run with that ID, and briefly starts the binary of rel. It returns a summary for this
 // member's report, and the individual checks. Failures appear only in the returned checks, not in the tracking.Checked.
 func (c *Checker) ForRun(ctx context.Context, v *decide.View, run string, rel archive.Verified,
 	skip []string) (tracking.Checked, []api.Check) {
-	m := c.machineFor(ctx, rel, waiveIfOutdated(v, skip))
+	m := c.machineFor(rel, waiveIfOutdated(v, skip))
 	m.Ready = c.Health.Ready
 	return c.checkRelease(ctx, m, run, rel)
 }

@@ -53,7 +53,7 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, 
 // previous binary runs on that binary.
 func (c *Checker) checkMachineForArchive(ctx context.Context, run *tracking.Run, release archive.Verified, to string,
 	skip []string) (tracking.Checked, *api.Refusal) {
-	machine := c.machineFor(ctx, release, skip)
+	machine := c.machineFor(release, skip)
 	machine.Withdrawn = nil
 	machine.Rollback = true
 	result, checks := c.checkRelease(ctx, machine, run.ID, release)

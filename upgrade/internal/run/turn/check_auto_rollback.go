@@ -31,7 +31,6 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	facts[reversal.Disabled] = c.c.Machine.StartLimit < 0
 	facts[reversal.Barrier] = barrier != nil
 	facts[reversal.Revoked] = len(revokedKeys) > 0
-	facts[reversal.CopyAtRisk] = c.Data.Copies() && c.Data.previousHasOlderLibrary()
 	facts[reversal.Withdrawn] = c.withdrawn(previous)
 
 	c.Data.refresh()
@@ -68,8 +67,6 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 		why = previous + " was signed by " + strings.Join(revokedKeys, " and ") + ", which is not trusted any more"
 	case reversal.Withdrawn:
 		why = previous + " was withdrawn"
-	case reversal.CopyAtRisk:
-		why = previous + " has an earlier version of the library, and might overwrite the data with the copy"
 	case reversal.Unvouched:
 		why = "no hook confirms that " + previous + " can read " + unvouched
 	default: // the hook's objection, or "" if there is none

@@ -56,7 +56,7 @@ func (c *Checker) checkData(ctx context.Context, v *decide.View, target journal.
 	if !restore {
 		return nil
 	}
-	return c.checkCopyRestorable(v, to)
+	return c.Data.mayRestore(v, to)
 }
 
 // CheckVouched returns a refusal if this member has a database of which neither a hook nor the operator, by skip,
@@ -71,15 +71,6 @@ func (c *Checker) CheckVouched(ctx context.Context, v *decide.View, to string, s
 	why := fmt.Sprintf("has no hook that confirms that %s can read %s (if you know that it can, add --skip-check %s)",
 		to, databases, api.CheckDataReadable)
 	return c.refuse(reasons.DataNotReadable, why, c.remedyForData(v, to))
-}
-
-// checkCopyRestorable returns a refusal unless the pre-upgrade copy of the data for the version to can be restored with
-// this server's restart method.
-func (c *Checker) checkCopyRestorable(v *decide.View, to string) *api.Refusal {
-	if c.c.Machine.Method.Overlaps {
-		return c.Data.mayRestoreInHandOver(v, to)
-	}
-	return c.Data.mayRestore(v, to)
 }
 
 // remedyForData returns the remedy for data that the version to must not open. It offers to restore the copy of the

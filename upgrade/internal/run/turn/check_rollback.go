@@ -221,9 +221,6 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 	restore bool) (waves bool, refusal *api.Refusal) {
 	machine := c.machine(skip)
 	machine.RollbackDigest = target.Old
-	if c.Data.named() {
-		machine.NextIsLegacy = c.Data.previousHasOlderLibrary // the binary to start next is the previous one
-	}
 	if restore { // ignore earlier failures of the target, since the data may have caused them
 		machine.Failed = nil
 	}

@@ -10,8 +10,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/features"
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -86,7 +84,6 @@ func (d *Data) Status() *api.StatusData {
 		return nil
 	}
 	status := group.Status(d.started.Identity.Version)
-	status.PreviousUnchecked = d.previousHasOlderLibrary()
 	return &status
 }
 
@@ -94,52 +91,30 @@ func (d *Data) Status() *api.StatusData {
 // restore them.
 func (d *Data) Copies() bool { return d.named() && !d.files.NoCopy }
 
-// previousHasOlderLibrary reports whether there is a previous binary whose library version is too old to check or
-// restore the data at startup.
-func (d *Data) previousHasOlderLibrary() bool {
-	target := d.started.Journal.Now().Target()
-	if target == nil {
-		return false
-	}
-
-	previous := d.started.Binary(d.started.Program.PreviousPath(), target.Old)
-	supported, _ := previous.Supports(features.DataCopies)
-	return !supported
-}
-
-// prepareCopies makes way for a fresh backup of the application's data, and records where the data are. next is the
-// binary that is about to be installed. For a rollback, it returns notes for the run's event log on what will happen to
-// the data.
-func (d *Data) prepareCopies(v *decide.View, next features.Binary) (notes []string, err error) {
+// prepareCopies makes way for a fresh backup of the application's data, and records where the data are. For a rollback,
+// it returns notes for the run's event log on what will happen to the data.
+func (d *Data) prepareCopies(v *decide.View) (notes []string, err error) {
 	group := d.group()
 	if len(group) == 0 {
 		return nil, nil
 	}
 
-	managesCopies, _ := next.Supports(features.DataCopies)
-	olderLibrary := !managesCopies
 	err = group.Each(func(set *datafiles.Set) error {
-		return errors.Join(set.Announce(replicated(v)), set.BeginTurn(olderLibrary))
+		return errors.Join(set.Announce(replicated(v)), set.BeginTurn())
 	})
 	if err != nil {
 		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
 	}
-	if v.Run.Kind != tracking.KindRollback {
+	if v.Run.Kind != tracking.KindRollback || !v.Run.Rules.RestoreData {
 		return nil, nil
 	}
 
 	to := v.TargetVersion(v.Self)
-	if v.Run.Rules.RestoreData {
-		for _, set := range group.With(to) {
-			path, _ := set.CopyFor(to)
-			notes = append(notes, "the data will be moved aside, and restored from the copy "+path)
-		}
-		return notes, nil
+	for _, set := range group.With(to) {
+		path, _ := set.CopyFor(to)
+		notes = append(notes, "the data will be moved aside, and restored from the copy "+path)
 	}
-	if olderLibrary {
-		return []string{to + " has an earlier version of the library, and does not check the data at its start"}, nil
-	}
-	return nil, nil
+	return notes, nil
 }
 
 // beforeInstall checks or restores the data in a rollback, just before the binary is renamed into place. stopErr is the
@@ -264,9 +239,8 @@ func (d *Data) prune(run *tracking.Run) error {
 	return group.Each(func(set *datafiles.Set) error { return set.Prune(keptVersions) })
 }
 
-// Describe returns the lines of the plan p that explain what the run would do with the data. answers are the reports of
-// the other members.
-func (d *Data) Describe(ctx context.Context, p *api.PlanReport, answers map[string]api.PeerReport) []string {
+// Describe returns the lines of the plan p that explain what the run would do with the data.
+func (d *Data) Describe(ctx context.Context, p *api.PlanReport) []string {
 	lines := []string{}
 	for _, set := range d.toCopy(d.unchecked(ctx)) {
 		if set.NoCopy {
@@ -275,27 +249,6 @@ func (d *Data) Describe(ctx context.Context, p *api.PlanReport, answers map[stri
 		}
 		lines = append(lines, fmt.Sprintf("%s is copied before %s opens it; the copy stays as long as %s is kept",
 			set.Path, p.To, p.From))
-	}
-
-	if !d.named() {
-		return lines
-	}
-	return append(lines, d.describeUncheckedBinaries(p, answers)...)
-}
-
-// describeUncheckedBinaries returns a line of the plan p for each binary that would open the data unchecked after a
-// rollback. answers are the reports of the other members.
-func (d *Data) describeUncheckedBinaries(p *api.PlanReport, answers map[string]api.PeerReport) (lines []string) {
-	const unchecked = "has an earlier version of the library, and does not check the data when a rollback starts it"
-	target := d.started.Journal.Now().Target()
-	if target != nil && d.previousHasOlderLibrary() {
-		lines = append(lines, target.OldVersion+", which is kept until this upgrade has finished, "+unchecked)
-	}
-	for _, step := range p.Steps {
-		report, answered := answers[step.Member]
-		if answered && report.Data == nil { // a library that keeps copies of the data would report on them
-			lines = append(lines, report.Version+" on "+step.Member+" "+unchecked)
-		}
 	}
 	return lines
 }
@@ -308,24 +261,4 @@ func (d *Data) mayRestore(v *decide.View, to string) *api.Refusal {
 		status = &api.StatusData{Replicated: true}
 	}
 	return datafiles.Restorable(v.Self, status, to)
-}
-
-// mayRestoreInHandOver is like mayRestore for a hand-over, in which this process keeps the data open while the next one
-// starts.
-func (d *Data) mayRestoreInHandOver(v *decide.View, to string) *api.Refusal {
-	if refusal := d.mayRestore(v, to); refusal != nil {
-		return refusal
-	}
-
-	// The next process must restore the data, which older library versions cannot do.
-	if d.previousHasOlderLibrary() {
-		return &api.Refusal{
-			Kind:    api.NotReady,
-			Reason:  reasons.NoCopy,
-			Member:  v.Self,
-			Message: v.Self + " hands over with its data open, and " + to + " has an earlier version of the library",
-			Remedy:  "stop the server, and run this command on its machine: put-back --restore-data",
-		}
-	}
-	return nil
 }

@@ -134,7 +134,7 @@ func TestRestoreIsRefused(t *testing.T) {
 		{
 			name: "over raft",
 			edit: func(c *Config) {
-				if c.Started.Identity.Version != "1.0.0" { // an older library version does not report this
+				if c.Started.Identity.Version != "1.0.0" { // only the new version is replicated
 					c.Cluster = replica{c.Cluster}
 				}
 			},
@@ -258,24 +258,4 @@ func TestOwnFilesAreNoData(t *testing.T) {
 	<-proc.Ended
 
 	wantEqual(t, "files to copy", files.Needs().Files, 2) // the directory and the table
-}
-
-// Crashes in the bake time cause no rollback to an older library version. That version restores the copy of data that
-// it cannot read, also if their format is the same.
-func TestBakeStaysAwayFromAnEarlierLibrary(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cluster, _ := clusterWithData(t, func(c *Config) {
-			c.BakeTime = time.Hour
-			c.Readable = nil
-		}, "m1")
-		cluster.Install("1.1.0")
-
-		for range 3 {
-			cluster.At("m1").Kill(ErrKilled)
-			time.Sleep(time.Minute)
-		}
-
-		wantContains(t, "alarm", cluster.At("m1").Snapshot().Bake.Alarm, "might overwrite the data with the copy")
-		wantVersions(t, cluster, "m1 1.1.0")
-	})
 }

@@ -201,7 +201,7 @@ func (t *Turn) markPrepared(ctx context.Context, v *decide.View, prep *preparati
 	// Mention the files of the archive that are not installed.
 	var warning string
 	if !prep.usesPrevious {
-		unused, warns := t.c.Checker.machineFor(ctx, prep.release, nil).Unused()
+		unused, warns := t.c.Checker.machineFor(prep.release, nil).Unused()
 		if warns {
 			warning = unused
 		} else if unused != "" {
@@ -262,7 +262,7 @@ func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, release archive
 		t.traceRemoved = false
 	}
 
-	dataNotes, err := t.Data.prepareCopies(v, next)
+	dataNotes, err := t.Data.prepareCopies(v)
 	return append(prepared.Notes, dataNotes...), err
 }
 

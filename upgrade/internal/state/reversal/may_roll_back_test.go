@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-var all = []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, CopyAtRisk, Unreadable, Unanswered, Unvouched,
+var all = []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, Unreadable, Unanswered, Unvouched,
 	Noted, Diverged, Withdrawn, Superseded, Failed, Alarmed, DataRestored}
 
 // released returns whether commit 43dd3320 allowed a rollback. Each expression is that of the code named beside it.
@@ -18,7 +18,7 @@ func released(f Facts, occasion Occasion) bool {
 	case InTrial: // TrialCanFail, MayReject, Withdraw, Standing
 		return !f[Disabled] && !noWayBack && !f[NoTarget]
 	case AfterAcceptance: // WhyNoRollback, mayFailBake
-		why := f[Disabled] || f[NoTarget] || noWayBack || f[Revoked] || f[CopyAtRisk] || f[Unanswered]
+		why := f[Disabled] || f[NoTarget] || noWayBack || f[Revoked] || f[Unanswered]
 		return !why && !f[Noted] && !f[Unvouched]
 	case OnRequest: // checkTarget, checkData, PossibleRollback
 		return !(f[NoTarget] || noWayBack || f[Barrier] || f[Unanswered])
