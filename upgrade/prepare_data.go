@@ -23,7 +23,7 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 	state := s.ensureGuard().Journal.Now()
 	onTrial := s.UpgradedFrom != ""
 	s.data = files
-	excludeCompanions(files, s.Program.Path, state.KnownCompanions())
+	excludeCompanions(files, s.Program.Path, state.Companions)
 
 	start := dataStart(s.Identity.Version, s.preview())
 	start.Beside = errors.Is(state.Broken, fs.ErrExist)

@@ -64,7 +64,7 @@ func New(c Config) *Set {
 
 	// Companions are files that are replaced with the binary. A rollback also needs those that earlier upgrades listed.
 	// Invalid names are dropped here, so that they cannot prevent a rollback. A precheck refuses upgrades for them.
-	listedEarlier := c.Started.Journal.Now().KnownCompanions()
+	listedEarlier := c.Started.Journal.Now().Companions
 	companions := swap.ValidCompanions(program, slices.Concat(c.Companions, listedEarlier))
 
 	var replacer Replacer

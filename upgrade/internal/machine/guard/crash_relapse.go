@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/procstat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -73,7 +74,7 @@ func (s *Started) recordStartAfterSetback(setback journal.Setback) bool {
 func (s *Started) Progressing(d time.Duration) bool {
 	s.Trial.mu.Lock()
 	defer s.Trial.mu.Unlock()
-	return s.Trial.progressing(journal.Guard{Confirm: d}, time.Now())
+	return s.Trial.progressing(journal.Guard{Confirm: d, Longest: limits.DefaultMemberTimeout}, time.Now())
 }
 
 // LeaveSignals stops intercepting SIGTERM and SIGINT, which the library does during startup so that a requested stop

@@ -75,12 +75,8 @@ func (t *trial) replayDeadline(g journal.Guard) time.Time {
 		return time.Time{}
 	}
 
-	longest := g.Longest
-	if longest == 0 {
-		longest = time.Hour // older library versions store no limit; this is their default
-	}
 	allowed := advanced.Sub(t.booted) + g.Confirm
-	return t.booted.Add(min(allowed, longest))
+	return t.booted.Add(min(allowed, g.Longest))
 }
 
 // outageTotal returns how long the record has been unreadable since the process started. That time does not count

@@ -39,7 +39,7 @@ type SnapshotTrial struct {
 // A LeaderBaseline is the traffic that the old leader reported during Run, for judging its successor.
 type LeaderBaseline struct {
 	Run      string           `json:"run"`
-	Version  string           `json:"version,omitempty"`  // of that leader; "" if it has an older library version
+	Version  string           `json:"version,omitempty"`  // of that leader
 	Length   time.Duration    `json:"length"`             // duration of the leader's trial
 	Baseline json.RawMessage  `json:"baseline,omitempty"` // contains request paths; nil without traffic
 	Before   tracking.Traffic `json:"before,omitzero"`

@@ -4,7 +4,7 @@
 //
 // Start reading at [Journal], then the decision table in [Found.Recovery]. A server changes the file only through a
 // [Store]. Binaries of different versions share the file, so stored fields are added but never renamed or removed.
-// Older library versions drop fields that they do not know.
+// [Load] converts what earlier releases have stored; see convert_stored_forms.go.
 //
 // # Action at startup
 //

@@ -23,13 +23,15 @@ const (
 	CauseOther       Cause = "other"
 )
 
+// EndedBy precedes the operator's name in the message of a rollback by the put-back command.
+const EndedBy = "was ended at the machine by "
+
 // A Failure is the reason for a rollback. The zero Failure means that nothing has failed.
 type Failure struct {
-	// Why is the message for operators. It continues a sentence that begins with the failed version. Older library
-	// versions classify a failure by this text, so it has to keep the phrases in legacy.go.
+	// Why is the message for operators. It continues a sentence that begins with the failed version.
 	Why string `json:"why,omitempty"`
 
-	// Cause is the basis for decisions. It is empty if an older library version has written the journal last.
+	// Cause is the basis for decisions.
 	Cause Cause `json:"cause,omitempty"`
 
 	// ReadyError identifies the error of the Ready hook, if that caused the failure. It is a digest, because the
@@ -54,6 +56,10 @@ func NotReady(err error) Failure {
 		ReadyError: archive.DigestOf([]byte(err.Error())),
 	}
 }
+
+// HadReadyError reports whether the binary failed because its Ready hook returned the same error as err. If the
+// restored binary has the same error, the release was probably not at fault.
+func (f Failure) HadReadyError(err error) bool { return f.ReadyError == NotReady(err).ReadyError }
 
 // Reword returns f with another message, formatted as by [fmt.Sprintf].
 func (f Failure) Reword(format string, args ...any) Failure {

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"encoding/json"
 	"errors"
 	"slices"
 	"testing"
@@ -26,19 +25,19 @@ func afterRollback(t *testing.T, failure Failure) Setback {
 		t.Fatal(err)
 	}
 
-	var read Journal
-	if err := json.Unmarshal(data, &read); err != nil {
+	read, err := decode(data)
+	if err != nil {
 		t.Fatal(err)
 	}
 	const targetKept = false
 	return read.RolledBack(targetKept).Setback
 }
 
-// The cause of a failure decides how the previous binary is monitored. The message counts only if the cause is missing.
+// The cause of a failure decides how the previous binary is monitored.
 func TestCauseDecidesWhateverTheMessage(t *testing.T) {
 	tests := []struct {
 		cause           Cause
-		message         string // as older library versions write it
+		message         string // a typical one
 		wantSymptom     string
 		wantCrashesLeft int
 		wantNoSetback   bool
@@ -63,8 +62,7 @@ func TestCauseDecidesWhateverTheMessage(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.message, func(t *testing.T) {
-			// The message alone has the same effect as the cause with any message.
-			failures := []Failure{{Why: tt.message}}
+			var failures []Failure
 			for _, other := range tests {
 				failures = append(failures, Failure{Why: other.message, Cause: tt.cause})
 			}
@@ -103,14 +101,6 @@ func TestHadReadyError(t *testing.T) {
 		},
 		"another cause that quotes the error": {
 			failure: CauseOther.Failure("logged that it is not ready: %v", readyErr),
-			want:    false,
-		},
-		"older library, same error": {
-			failure: Failure{Why: "is not ready: no database, 1m0s after its start"},
-			want:    true,
-		},
-		"older library, another error": {
-			failure: Failure{Why: "is not ready: no licence, 1m0s after its start"},
 			want:    false,
 		},
 	}

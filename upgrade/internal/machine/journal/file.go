@@ -14,15 +14,15 @@ import (
 // Load reads the journal of the binary p. It returns the zero Journal if there is no file. On error it returns a
 // journal with Broken set, which cannot be saved.
 func Load(p binfile.Program) (Journal, error) {
-	var j Journal
-	if err := j.load(p); err != nil {
+	j, err := load(p)
+	if err != nil {
 		return Journal{Broken: err}, err
 	}
 	return j, nil
 }
 
-// load decodes the journal file of p into j. A missing file is not an error.
-func (j *Journal) load(p binfile.Program) error {
+// load reads and decodes the journal file of p. A missing file is not an error.
+func load(p binfile.Program) (Journal, error) {
 	path := binfile.JournalPath(p)
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) { // the journal may predate binfile.StateDir
@@ -30,23 +30,24 @@ func (j *Journal) load(p binfile.Program) error {
 		info, err = os.Lstat(path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return Journal{}, nil
 	}
 
 	const advice = "move it away and start the server again; older and unsigned releases are then no longer refused"
 	if err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("upgrade: journal %s is not a regular file but %v; %s: %w",
+		return Journal{}, fmt.Errorf("upgrade: journal %s is not a regular file but %v; %s: %w",
 			path, info.Mode().Type(), advice, fs.ErrInvalid)
 	}
 
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("upgrade: journal: %w", err)
+		return Journal{}, fmt.Errorf("upgrade: journal: %w", err)
 	}
-	if err := json.Unmarshal(data, j); err != nil {
-		return fmt.Errorf("upgrade: journal %s is damaged; %s: %w", path, advice, err)
+	j, err := decode(data)
+	if err != nil {
+		return Journal{}, fmt.Errorf("upgrade: journal %s is damaged; %s: %w", path, advice, err)
 	}
-	return nil
+	return j, nil
 }
 
 // Save durably writes j as the journal of p. It fails if j is Broken.

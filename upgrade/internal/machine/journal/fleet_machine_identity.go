@@ -11,7 +11,7 @@ type Fleet struct {
 	Host   string `json:"host,omitempty"`   // the name of the machine that wrote this
 
 	// Name is the name of the fleet. Place distinguishes machines with the same host name: it is a digest of the
-	// machine ID, the journal's path and the configured member ID. Older library versions drop both.
+	// machine ID, the journal's path and the configured member ID.
 	Name  string `json:"name,omitempty"`
 	Place string `json:"place,omitempty"`
 

@@ -2,7 +2,6 @@ package journal
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -20,6 +19,9 @@ const (
 	PhaseRunning   phase = "running"   // the new binary runs, confirmed or not
 	PhaseReturning phase = "returning" // the old binary is being restored
 )
+
+// ManualInstall is the value of Journal.Trouble while nothing is wrong. It is part of the stored format.
+const ManualInstall = "another program was put in place by hand while the upgrade worked, and stays"
 
 // A Journal is the upgrade state that a binary needs before it reads any configuration. It is written durably before
 // each step that it describes. Old and New are the binaries before and after the current turn.
@@ -58,9 +60,8 @@ type Journal struct {
 	Failure          // why New is being rolled back
 	PutBack   string `json:"put_back,omitempty"` // why Old was restored during Run
 
-	// Unreadable is the error of the Readable hook in the trial of New, if that error is what set NoWayBack. Watchdogs
-	// of older library versions know only NoWayBack. Unlike a call of NoWayBack, this applies only while the hook fails
-	// and the trial lasts.
+	// Unreadable is the error of the Readable hook in the trial of New, if that error is what set NoWayBack. Unlike a
+	// call of NoWayBack, this applies only while the hook fails and the trial lasts.
 	Unreadable string `json:"unreadable,omitempty"`
 
 	Escape  Escape `json:"escape,omitzero"`
@@ -82,8 +83,8 @@ type Journal struct {
 	// Reported to the application at each start of Old, until one start reaches Run.
 	Tell *rollbackNotice `json:"tell,omitempty"`
 
-	// LastGuard is the Guard of the last finished turn. put-back reads from it the server's arguments and companions,
-	// and whether it is in a cluster. Older library versions drop it.
+	// LastGuard is the Guard of the last finished turn. put-back reads from it the server's companions, and whether it
+	// is in a cluster.
 	LastGuard *Guard `json:"last_guard,omitempty"`
 
 	// Companions lists the companion files of all binaries that have had a turn here. A rollback restores a companion
@@ -155,8 +156,7 @@ func (j Journal) Binaries() swap.Pair {
 }
 
 // ForRun returns the journal for a newly seen run: the last turn is closed, and planned is recorded as the running
-// binary. A different binary found later was installed manually. Trouble is preset to the message that older library
-// versions report in that case.
+// binary. A different binary found later was installed manually.
 func (j Journal) ForRun(run string, planned archive.Digest) Journal {
 	next := j.Closed()
 	next.Run = run
@@ -311,8 +311,8 @@ func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
 	// The removed binary must not become the rollback target. A cluster rollback would otherwise reinstall it.
 	next := j.WithoutTarget()
 
-	// Every library version can undo a rollback that has failed. So the journal pretends that a rollback has installed
-	// target.New (Back), and has failed.
+	// Every start can undo a rollback that has failed. So the journal pretends that a rollback has installed target.New
+	// (Back), and has failed.
 	next.BeginReturn(why)
 	next.Back = true
 	next.Guard = next.LastGuard
@@ -342,12 +342,6 @@ func oppositeRollback(target RollbackTarget) *RollbackTarget {
 		New:        target.Old,
 		NewVersion: target.OldVersion,
 	}
-}
-
-// KnownCompanions returns the names of the extra files that earlier upgrades listed for replacement with the binary,
-// possibly with duplicates. A rollback must restore them too. Older library versions record them only in the Guard.
-func (j Journal) KnownCompanions() []string {
-	return slices.Concat(j.Companions, j.latestGuard().Companions)
 }
 
 // Executable returns the built-in Replacer, which installs and restores the binary p together with the extra files

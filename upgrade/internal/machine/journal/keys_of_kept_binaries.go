@@ -13,7 +13,7 @@ type SignedBinary struct {
 	Program archive.Digest `json:"program"`
 	By      []string       `json:"by"` // ids of keys whose signatures were verified
 
-	// Head holds the release's signatures if some are not verified yet. Older library versions erase it.
+	// Head holds the release's signatures if some are not verified yet.
 	Head *archive.Head `json:"head,omitempty"`
 }
 

@@ -196,8 +196,7 @@ func (b *Bake) Fail(why string) {
 		// A rollback has failed. End the observation, since the other members must not follow.
 		b.Lapses = time.Time{}
 	case b.Observation().Late:
-		// After the run, a watch becomes a failed bake time, for which every library version rolls back the other
-		// members too.
+		// After the run, a watch becomes a failed bake time, for which the other members roll back too.
 		b.Time = limits.ObservationTime
 		b.Left = limits.ObservationTime
 	case b.IsWatch():

@@ -17,9 +17,6 @@ import (
 func (j Journal) counted() Journal {
 	j.Starts++
 	j.NoteInstalled()
-	if j.Trouble == "" { // older library versions do not set it
-		j.Trouble = ManualInstall
-	}
 	return j
 }
 
@@ -97,7 +94,7 @@ func (s *Store) renamePrecounted(next Journal, path string) bool {
 }
 
 // precountedPath returns the path of the journal written in advance by Precount. It is named like an unfinished write,
-// so that every library version cleans it up.
+// so that Sweep removes it.
 func precountedPath(p binfile.Program) string {
 	dir, name := filepath.Split(binfile.JournalPath(p))
 	return filepath.Join(dir, "."+name+".tmp-0")

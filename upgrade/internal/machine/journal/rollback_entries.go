@@ -9,8 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
-// A Rollback is what the newer binary passes to the one that a rollback run restores. It has its own field, because
-// older library versions would judge a Journal.Analysis like an upgrade's, and might undo the rollback.
+// A Rollback is what the newer binary passes to the one that a rollback run restores.
 type Rollback struct {
 	Run      string         `json:"run"`  // tracking.Run.Chain
 	From     archive.Digest `json:"from"` // the newer binary

@@ -12,7 +12,7 @@ const (
 )
 
 // A Setback is the last automatic rollback on this machine. The previous binary is monitored afterwards, and the
-// release is excused if that binary fails in the same way. A binary that drops this field leaves the release barred.
+// release is excused if that binary fails in the same way.
 type Setback struct {
 	Version string    `json:"version"` // the version that was rolled back
 	Run     string    `json:"run"`
@@ -69,7 +69,7 @@ func (j *Journal) NoteSetback(version string, f Failure) {
 	}
 
 	// The previous binary is held to the limit that the release has exceeded.
-	switch f.cause() {
+	switch f.Cause {
 	case CauseCrashes: // the release crashed too often after its acceptance
 		setback.Symptom = Crashes
 		setback.CrashesLeft = j.Bake.Limit
@@ -91,7 +91,7 @@ func (j *Journal) NoteSetback(version string, f Failure) {
 
 // EndedByOperator reports whether an operator began the rollback with the put-back command, as opposed to an automatic
 // rollback.
-func (j Journal) EndedByOperator() bool { return j.cause() == CauseOperator }
+func (j Journal) EndedByOperator() bool { return j.Cause == CauseOperator }
 
 // NoteReturn records the local rollback in progress in j.Setback, so that the restored binary is monitored for the same
 // failure, which would clear the release of blame.

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -33,9 +32,6 @@ func sumArgs(key []byte, args []string) string {
 func (g *Guard) OfServer(args []string) bool {
 	if g == nil || len(args) == 0 {
 		return false
-	}
-	if g.ArgsSum == "" { // older library versions store the arguments themselves
-		return slices.Equal(g.Args, args)
 	}
 
 	salt, sum, _ := strings.Cut(g.ArgsSum, ":")

@@ -19,12 +19,10 @@ func TestSumArgs(t *testing.T) {
 	}
 }
 
-// A server is recognized by exactly its arguments, whether the journal stores their sum or, as older library versions
-// do, the arguments themselves.
+// A server is recognized by exactly its arguments.
 func TestServerIsRecognizedByItsArguments(t *testing.T) {
 	server := []string{"kvd", "serve", "--password", "secret"}
 	withSum := &Guard{ArgsSum: SumArgs(server)}
-	withArgs := &Guard{Args: server}
 
 	tests := map[string]struct {
 		guard *Guard
@@ -37,9 +35,7 @@ func TestServerIsRecognizedByItsArguments(t *testing.T) {
 		"joined arguments": {guard: withSum, args: []string{"kvd", "serve", "--passwordsecret"}, want: false},
 		"split argument":   {guard: withSum, args: []string{"kvd", "serve", "--password", "secre", "t"}, want: false},
 
-		"older library, same arguments":  {guard: withArgs, args: server, want: true},
-		"older library, fewer arguments": {guard: withArgs, args: server[:3], want: false},
-
+		"no sum":   {guard: &Guard{}, args: server, want: false},
 		"no guard": {guard: nil, args: server, want: false},
 	}
 	for name, tt := range tests {

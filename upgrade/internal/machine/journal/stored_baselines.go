@@ -19,8 +19,7 @@ type Analysis struct {
 	OldVersion string         `json:"old_version,omitempty"`
 
 	// Limit is how long after its start New may stay on trial as a canary. It is 0 if the MinHealthy of Old shortens
-	// trials, as any explicit value does in older library versions. Wait is the corresponding limit for missing or
-	// inconclusive traffic, which prolongs every trial.
+	// trials. Wait is the corresponding limit for missing or inconclusive traffic, which prolongs every trial.
 	Limit     time.Duration `json:"limit,omitempty"`
 	Wait      time.Duration `json:"wait,omitempty"`
 	Automatic bool          `json:"automatic,omitempty"` // no operator is waiting for the run

@@ -9,7 +9,7 @@
 //     supervisor restarts the server within milliseconds. If the files cannot be changed, the server resumes.
 //   - It resumes a stopped watchdog or old process, which has to start the previous binary.
 //   - It does not ask the server to shut down, since a watchdog and some supervisors would then not restart it.
-//   - It writes the phase "returning", which every library version knows.
+//   - It writes the phase "returning", which any kept binary knows.
 //   - As root it switches to the server's user, so that this user still owns the journal. It returns to root only to
 //     find and signal processes, since /proc closes one that has capabilities or forbids core dumps to its own user.
 //   - A supervisor may start the server at any moment. The command therefore holds a lock that every start waits for
@@ -25,7 +25,7 @@
 //     counts as none.
 //   - It refuses after NoWayBack and after a commit. A member that was down may not know of the commit, so the others
 //     are asked.
-//   - The journal then looks like a rollback whose target has failed, which every library version can finish: the two
+//   - The journal then looks like a rollback whose target has failed, which any kept binary can finish: the two
 //     binaries are exchanged, and the restored one is notified (Started.PutBackFrom).
 //   - The removed binary is recorded as failed. Its file is kept, but is not reported as a rollback target. Otherwise a
 //     cluster rollback would return to it, and a second put-back would undo the first. --to can still select it.

@@ -65,7 +65,11 @@ func (t *Trial) savedOrShortestRules(saved *journal.Journal) journal.Guard {
 	if saved.Guard != nil {
 		return *saved.Guard
 	}
-	return journal.Guard{Confirm: t.c.Limits.confirmTimeout(time.Nanosecond), MinHealthy: t.c.Limits.MinHealthy}
+	return journal.Guard{
+		Confirm:    t.c.Limits.confirmTimeout(time.Nanosecond),
+		MinHealthy: t.c.Limits.MinHealthy,
+		Longest:    t.c.Limits.MemberTimeout,
+	}
 }
 
 // mustBeReady reports whether a binary that is on trial without a turn must pass the Ready hook. saved is its journal.
