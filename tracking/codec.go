@@ -89,7 +89,9 @@ func decodeValue[T any](key string, data []byte) (T, error) {
 // The error wraps [ErrFormat] or [ErrDamaged]. The returned Run is then zero, except that it keeps a newer Format, so
 // that [Run.Encode] refuses to overwrite the value.
 func DecodeRun(data []byte) (Run, error) {
-	return decodeValue[Run](KeyRun, data)
+	run, err := decodeValue[Run](KeyRun, data)
+	run.dropLeftovers()
+	return run, err
 }
 
 // Encode returns r as JSON in the current [Format], for storing under [KeyRun]. The error wraps [ErrFormat] if r was

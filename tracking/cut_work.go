@@ -18,7 +18,7 @@ type CutWork struct {
 	Lines []Line `json:"lines"`
 
 	// Jobs reports that not only requests and connections were aborted, but the application's own work: its Stop hook
-	// failed or ran out of time, or it was still busy after BusyTimeout. Older library versions do not set it.
+	// failed or ran out of time, or it was still busy after BusyTimeout.
 	Jobs bool `json:"jobs,omitempty"`
 
 	// Extra preserves the JSON fields that this library version does not know.

@@ -11,8 +11,7 @@ const (
 
 // A DataOutcome describes what happened to one member's application data when it rolled back.
 type DataOutcome struct {
-	// Run is the ID of the run that this value belongs to. A binary that does not know the value may carry it into
-	// another run.
+	// Run is the ID of the run that this value belongs to.
 	Run string `json:"run"`
 
 	// Member is the ID of the member that rolled back.
@@ -35,7 +34,7 @@ type DataOutcome struct {
 // instead if that needs more attention: [DataUnchecked] ranks highest, then [DataReplaced].
 func (r *Run) NoteData(d DataOutcome) {
 	byAttention := []string{DataKept, DataReplaced, DataUnchecked}
-	stored := r.ownData()
+	stored := r.Data
 	storedRanksHigher := slices.Index(byAttention, stored.Outcome) > slices.Index(byAttention, d.Outcome)
 	if stored.Member != d.Member && storedRanksHigher {
 		return
@@ -45,13 +44,4 @@ func (r *Run) NoteData(d DataOutcome) {
 	d.Text = shorten(oneLine(d.Text))
 	d.Rest = shorten(oneLine(d.Rest))
 	r.Data = d
-}
-
-// ownData returns what a rollback in this run did to a member's application data. It returns the zero value if r.Data
-// belongs to an earlier run, from which an older library version may have carried it over.
-func (r Run) ownData() DataOutcome {
-	if r.Data.Run != r.ID {
-		return DataOutcome{}
-	}
-	return r.Data
 }

@@ -40,24 +40,15 @@
 //
 // A [Profile] presents the record in the format of Digital Rebar Provision's profile API.
 //
-// # Where released binaries erase new fields
+// # Where binaries erase new fields
 //
-// A released binary may be a member, or return after a rollback. It erases unknown fields in the
-// places below when it rewrites the value. Store a new field elsewhere, or make its absence the
-// safe case. Other comments on what released binaries lack or erase refer to 7fdcf13 and older,
-// unless they name a commit.
+// A released binary may be a member, or return after a rollback. It erases unknown fields in the places below when it
+// rewrites the value. Store a new field elsewhere, or make its absence the safe case.
 //
-//	Value          Objects                                           Erased by
-//	run            rules.rollout, back.rules.rollout, wave.failed[]  7fdcf13
-//	run            notes[], notes[].note, data                       7fdcf13
-//	run            the top level, at an upload                       every version
-//	plan           rules.rollout                                     7fdcf13
-//	history        runs[].data, runs[].note, runs[].cancel_note      7fdcf13
-//	member/<id>    presence                                          7fdcf13
-//	member/<id>    lacks, checked, rejoin                            22fa19c, 4e0a1bc, 7fdcf13
-//	feed           download                                          7fdcf13 and later
-//	journal        the whole file                                    every version
-//	[File]         everything outside the values                     every version
+//	run      the top level, at an upload
+//	feed     download
+//	journal  the whole file
+//	[File]   everything outside the values
 //
 // The other state files of a machine (feed, data copies) and the questions between the members of
 // a fleet keep no unknown fields either.

@@ -38,7 +38,7 @@ type FleetState struct {
 	Oldest string `json:"oldest,omitempty"`
 
 	// Limits lists the minimum versions (values of Oldest) since the last "upgrade commit", oldest first. It is valid
-	// only if it ends with Oldest, because older library versions do not update it.
+	// only if it ends with Oldest, which a stored list may not.
 	Limits []string `json:"limits,omitempty"`
 
 	// Retracted lists the releases that had declared their data migration irreversible, until an operator stated that
@@ -102,8 +102,8 @@ func (f *FleetState) UnmarshalJSON(data []byte) (err error) {
 	return err
 }
 
-// Terms are the rules of a finished run that also apply to fleet members that install its release later. They are valid
-// only while Of equals [FleetState.SetBy], because older library versions do not update them.
+// Terms are the rules of a finished run that also apply to fleet members that install its release later. [DecodeRun]
+// drops them unless Of equals [FleetState.SetBy].
 type Terms struct {
 	// Of is the ID of the finished run whose rules these are. They are outdated if another run has set the fleet's
 	// target version since.

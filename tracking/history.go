@@ -9,8 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 )
 
-// KeyHistory is the key under which the [History] is stored. It is written only after a run has ended. Binaries that do
-// not know the key ignore it.
+// KeyHistory is the key under which the [History] is stored. It is written only after a run has ended.
 const KeyHistory = "history"
 
 // MaxHistory is how many runs a History keeps.
@@ -129,7 +128,7 @@ func (r Run) Ending() (Ending, bool) {
 		Reason:       r.Reason,
 		FailedMember: r.FailedMember,
 		Text:         shorten(oneLine(r.FinalState)),
-		Data:         r.ownData(),
+		Data:         r.Data,
 		Note:         r.Note(),
 		Analysis:     r.Analyzed().Evidence,
 		Cut:          r.CutWork(),
@@ -141,7 +140,7 @@ func (r Run) Ending() (Ending, bool) {
 		ending.CancelledBy = shorten(oneLine(r.CancelledBy))
 		const ofCancellation = true
 		ending.CancelNote = r.noteOf(r.CancelledBy, ofCancellation)
-		ending.Text = strings.TrimPrefix(ending.Text, "failed: ") // older library versions write this prefix
+		ending.Text = strings.TrimPrefix(ending.Text, "failed: ") // stored runs may have this prefix
 	case r.Reason == "":
 		ending.Result = EndFinished
 	default:

@@ -1,8 +1,7 @@
 package tracking
 
 // A Standing reports a member's problems as a replica or as the leader during an upgrade or rollback. It is zero if
-// there are none. It can get no further fields: a leader with library version 0.5.0 waits forever for a report
-// that has one.
+// there are none.
 type Standing struct {
 	// Boot identifies the reporting process. The value is stale unless this equals [Report.Boot].
 	Boot string `json:"boot"`

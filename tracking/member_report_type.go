@@ -74,8 +74,8 @@ type Report struct {
 	NoWayBack string `json:"no_way_back,omitempty"`
 
 	// Features lists the library features that the member's binary supports. It is valid only if FeaturesOf equals
-	// Boot, because a binary that does not know these two fields preserves them. From library version 0.7.0 on, one
-	// name holds that number, as in "leaderlast(0.7.0)".
+	// Boot, because a binary that does not know these two fields preserves them. One name holds the library version,
+	// as in "leaderlast(0.8.0)".
 	Features []string `json:"features,omitempty"`
 
 	// FeaturesOf is the boot ID of the process that wrote Features.

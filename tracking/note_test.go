@@ -2,8 +2,8 @@ package tracking
 
 import "testing"
 
-// An older library version keeps the notes when it begins another run, or when another caller starts the staged
-// release.
+// A binary that does not know the notes keeps them when it begins another run, or when another caller starts the
+// staged release.
 func TestNoteStaysWithItsRunAndPrincipal(t *testing.T) {
 	r, note := Run{ID: "A", By: "jane"}, Note{Reason: "CHG-1"}
 	r.SetNote(RunNote{Of: "A", By: "jane", Note: note})

@@ -192,8 +192,8 @@ func (r Run) working() (node, state string) {
 		state += ": " + oldest.Text
 	}
 
-	// Mention the other members of the wave. r.Wave is valid only if its field Of names this run.
-	if others := len(r.Turns) - 1; others > 0 && r.Wave.Of == r.ID {
+	// Mention the other members of the wave.
+	if others := len(r.Turns) - 1; others > 0 && r.Wave.Of != "" {
 		state += fmt.Sprintf(" (wave %d, with %d more in flight)", r.Wave.Number, others)
 	}
 	return node, state

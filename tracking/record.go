@@ -269,8 +269,7 @@ type Run struct {
 // Back is a queued rollback. It was requested during an upgrade, and starts with the options stored here once that
 // upgrade has been cancelled.
 type Back struct {
-	// Of is the ID of the upgrade that is being cancelled. Ignore the rollback in any other run: a binary that does not
-	// know it may have carried it over.
+	// Of is the ID of the upgrade that is being cancelled. [DecodeRun] drops the rollback in any other run.
 	Of string `json:"of"`
 
 	// Run is the ID that the rollback will have.
@@ -299,7 +298,7 @@ type Back struct {
 }
 
 // GoesBack reports whether a rollback is queued to start automatically once r has been cancelled.
-func (r Run) GoesBack() bool { return r.Back.Of != "" && r.Back.Of == r.ID }
+func (r Run) GoesBack() bool { return r.Back.Of != "" }
 
 // Archive describes the release archive that a run installs.
 type Archive struct {
@@ -393,9 +392,7 @@ type Plan struct {
 // Rules are the limits and options of an upgrade or rollback. They are stored in the [Plan], so that they still apply
 // if a member with another version becomes the leader.
 type Rules struct {
-	// MaxUnavailable is the number of members that older library versions restart at once. It is always 1, because with
-	// 2 they would restart two of three voters together. Batches are configured in Rollout, which those versions
-	// ignore.
+	// MaxUnavailable is always 1. Batches are configured in Rollout.
 	MaxUnavailable int `json:"max_unavailable"`
 
 	// MemberTimeout is the time limit for upgrading one member.

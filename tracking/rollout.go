@@ -29,8 +29,7 @@ type Rollout struct {
 
 // A Wave is the progress of a run that upgrades members in batches (waves), as set by its [Rollout].
 type Wave struct {
-	// Of is the ID of the run that this value belongs to. Ignore the value in any other run: a binary that does not
-	// know it may have carried it over.
+	// Of is the ID of the run that this value belongs to. [DecodeRun] drops the value in any other run.
 	Of string `json:"of"`
 
 	// Number is the number of the current wave, from 1. It is 0 before the first member begins.

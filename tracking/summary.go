@@ -29,7 +29,7 @@ func DecodeGist(data []byte) (Gist, error) {
 		return Gist{}, nil
 	}
 	if run, _, found := cutLog(data); found {
-		// Released binaries sort the keys of a run with unknown fields, so the status may follow the cut.
+		// A stored run with unknown fields may have its keys sorted, so that the status follows the cut.
 		if g, err := decodeGist(run); err == nil && g.Status != None {
 			return g, nil
 		}

@@ -1,0 +1,21 @@
+package tracking
+
+// dropLeftovers removes the parts of a stored run that describe another run. A binary that does not know a field
+// preserves it, even when it begins a new run. Raft logs and backups can hold such values indefinitely.
+func (r *Run) dropLeftovers() {
+	if r.Data.Run != r.ID {
+		r.Data = DataOutcome{}
+	}
+	if r.Wave.Of != r.ID {
+		r.Wave = Wave{}
+	}
+	if r.Fetch.Of != r.ID {
+		r.Fetch = Fetch{}
+	}
+	if r.Back.Of != r.ID {
+		r.Back = Back{}
+	}
+	if r.Fleet.Terms.Of != r.Fleet.SetBy {
+		r.Fleet.Terms = Terms{}
+	}
+}

@@ -1,0 +1,35 @@
+package tracking
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestDecodeRunDropsWhatBelongsToAnotherRun(t *testing.T) {
+	const stored = `{"format":1,"id":%[1]q,"data":{"run":"A"},"wave":{"of":"A"},"fetch":{"of":"A"},"back":{"of":"A"},` +
+		`"fleet":{"set_by":%[1]q,"terms":{"of":"A"}}}`
+
+	for _, want := range []Run{{
+		Format: Format,
+		ID:     "A",
+		Data:   DataOutcome{Run: "A"},
+		Wave:   Wave{Of: "A"},
+		Fetch:  Fetch{Of: "A"},
+		Back:   Back{Of: "A"},
+		Fleet:  FleetState{SetBy: "A", Terms: Terms{Of: "A"}},
+	}, {
+		Format: Format,
+		ID:     "B",
+		Fleet:  FleetState{SetBy: "B"},
+	}} {
+		got, err := DecodeRun(fmt.Appendf(nil, stored, want.ID))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("run %s (-want +got):\n%s", want.ID, diff)
+		}
+	}
+}
