@@ -35,8 +35,7 @@ type Static struct {
 
 	// MinAvailable is the number of voters that must stay up to serve clients. Set it if the servers work independently
 	// and need no quorum, for example over a shared database. Members still restart one at a time, or in waves. It must
-	// not exceed a [Quorum] of the voters, which is the default if it is zero. Older library versions always require a
-	// quorum.
+	// not exceed a [Quorum] of the voters, which is the default if it is zero.
 	MinAvailable int
 
 	// Probe checks the health of m, and returns m with Healthy set. If the members elect their own leader, it also sets

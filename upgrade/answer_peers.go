@@ -26,7 +26,7 @@ const peerReadyTimeout = 700 * time.Millisecond
 
 // PeerReport returns this member's version, readiness and other local state. Package httpapi serves it to the other
 // members. It waits less than a second for [Config.Ready], and caches that result briefly, so frequent calls are cheap.
-func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
+func (o internalOperations) PeerReport(ctx context.Context) (PeerReport, error) {
 	report, err := o.machineReport(ctx)
 	if err != nil {
 		return report, record.Unavailable(err)
@@ -132,9 +132,9 @@ func (o *Orchestrator) localReport() PeerReport {
 func (o *Orchestrator) isPackaged() bool { return o.c.packaged && o.fleet == nil }
 
 // PeerLook makes this member reread the shared record. Other members request it through package httpapi after they have
-// changed the record. It is only a wake-up call and authorizes nothing. Until the record is read,
-// [Orchestrator.PeerReport] names no leader.
-func (o *Orchestrator) PeerLook(context.Context) error {
+// changed the record. It is only a wake-up call and authorizes nothing. Until the record is read, PeerReport names no
+// leader.
+func (o internalOperations) PeerLook(context.Context) error {
 	o.peers.InvalidateLeader()
 	o.record.Wake()
 	o.feed.Wake()
@@ -142,11 +142,10 @@ func (o *Orchestrator) PeerLook(context.Context) error {
 }
 
 // PeerQuestion handles another member's query about this member's replication progress, checksum and leadership. Query
-// and response are JSON objects that only members interpret. If you wrap the Orchestrator for package httpapi, forward
-// this method, or other members can neither check this member's progress nor compare replicas with it.
+// and response are JSON objects that only members interpret.
 //
 // A member that is shutting down refuses with the reason ServerEnds, so that the others stop relying on it.
-func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error) {
+func (o internalOperations) PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error) {
 	var q peer.Question
 	if err := json.Unmarshal(question, &q); err != nil {
 		return nil, &Refusal{Kind: Invalid, Reason: reasons.BadRequest, Err: err,
@@ -222,6 +221,6 @@ func PeerProbe(client *http.Client, path string) func(ctx context.Context, m clu
 //
 // At most [Config.UploadSlots] readers are open at a time. A caller that would wait too long gets a [*Refusal] of kind
 // [Busy], and should try another member.
-func (o *Orchestrator) PeerBlob(ctx context.Context, d archive.Digest) (r io.ReadSeekCloser, size int64, err error) {
+func (o internalOperations) PeerBlob(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	return o.staging.Serve(ctx, d)
 }

@@ -25,7 +25,7 @@ func ExampleExecutable() {
 	os.WriteFile(filepath.Join(dir, "server"), []byte("program"), 0o755)
 	os.WriteFile(filepath.Join(dir, ".server.upgrade"), []byte("half of one"), 0o600)
 
-	binary, err := upgrade.ProgramAt(filepath.Join(dir, "server")) // a real server: FindProgram
+	binary, err := upgrade.ProgramAt(filepath.Join(dir, "server")) // a real server: Started.Program
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -135,5 +135,10 @@ func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower
 }
 
 // PeerEndBake ends this member's bake time, the monitoring period after an upgrade. Another member requests this before
-// it commits the upgrade. Package httpapi calls it; applications need not.
-func (o *Orchestrator) PeerEndBake(context.Context) error { return o.bake.End() }
+// it commits the upgrade.
+func (o internalOperations) PeerEndBake(context.Context) error { return o.bake.End() }
+
+// PeerFeed returns this member's copy of the signed feed, for another member. If fresh is true, it polls the feed first.
+func (o internalOperations) PeerFeed(ctx context.Context, fresh bool) (api.SignedFeed, error) {
+	return o.feed.Signed(ctx, fresh)
+}

@@ -18,13 +18,6 @@ type Program struct {
 	sum func(context.Context) (archive.Digest, error)
 }
 
-// FindProgram locates the binary of the running process. It returns an error if the file was removed or its file system
-// cannot identify it.
-func FindProgram() (Program, error) {
-	p, err := binfile.Find()
-	return programOf(p), err
-}
-
 // ProgramAt returns a [Program] for the binary at path. It is for tests, and for servers that upgrade a file other than
 // their own executable.
 func ProgramAt(path string) (Program, error) {

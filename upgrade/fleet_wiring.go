@@ -128,7 +128,7 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 		Disabled:   o.c.disabledBy,
 		FeedState:  o.feed.Known,
 		AtPath:     o.binaries.AtPath,
-		Reread:     func() { _ = o.PeerLook(context.Background()) },
+		Reread:     func() { _ = o.Internal().PeerLook(context.Background()) },
 		Observe:    o.observeOwn,
 		ObserveAll: o.observe,
 		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },

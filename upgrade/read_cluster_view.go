@@ -97,7 +97,7 @@ func (o *Orchestrator) update(ctx context.Context, edit func(decide.View) (*trac
 // their recovery yet. It marks one as healthy in v if counts returns true for its report, and returns the IDs of the
 // others that respond.
 func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, counts func(PeerReport) bool) []string {
-	return o.peers.ProbeUnhealthy(ctx, v, o.PeerReport, counts)
+	return o.peers.ProbeUnhealthy(ctx, v, o.Internal().PeerReport, counts)
 }
 
 // askVersions asks the members which binaries they run and keep, updates v.Reports, and returns the responses by member

@@ -7,8 +7,7 @@ import (
 )
 
 // Record returns the current or last run (upgrade or rollback), as stored in the record that all members share.
-// [Orchestrator.Status] returns a fuller picture that includes the members.
-func (o *Orchestrator) Record(ctx context.Context) (tracking.Run, error) {
+func (o internalOperations) Record(ctx context.Context) (tracking.Run, error) {
 	return o.record.Run(ctx)
 }
 

@@ -10,10 +10,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
 
-// Legacy upgrades a standalone server in a single call, which combines [Orchestrator.Stage] and [Orchestrator.Start].
-// If the start fails, an archive that this call has staged is removed again. It is refused in a cluster of several
-// members.
-func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
+// StageAndStart upgrades a standalone server in a single call, which combines [Orchestrator.Stage] and
+// [Orchestrator.Start]. If the start fails, an archive that this call has staged is removed again. It is refused in a
+// cluster of several members.
+func (o *Orchestrator) StageAndStart(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
 	members, err := o.c.Cluster.Members(ctx)
 	if err != nil {
 		return Staged{}, record.Unavailable(err)

@@ -255,7 +255,7 @@ func (o *Orchestrator) completeRequest(request *decide.Launch, failed *tracking.
 
 // runHasChanged reports whether the record is known to have another run or status than seen.
 func (o *Orchestrator) runHasChanged(ctx context.Context, seen *tracking.Run) bool {
-	current, err := o.Record(ctx)
+	current, err := o.record.Run(ctx)
 	if err != nil {
 		return false
 	}

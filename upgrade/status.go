@@ -192,7 +192,7 @@ func wasCancelled(r *tracking.Run) bool {
 
 // Installed reports whether this member already runs the binary of the staged release, or has completed the current
 // rollback. It returns a [*Refusal] if nothing is staged.
-func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
+func (o internalOperations) Installed(ctx context.Context) (bool, error) {
 	v, err := o.observe(ctx)
 	if err != nil {
 		return false, record.Unavailable(err)

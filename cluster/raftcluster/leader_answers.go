@@ -63,14 +63,12 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 	return nil, fmt.Errorf("%s does not know requests of kind %d: %w", m.c.Local, kind, tracking.ErrFormat)
 }
 
-// answerPing returns the local member's ID once the local log has the caller's commit index, which argument carries. A
-// ping from an older library version has no index, and succeeds at once.
+// answerPing returns the local member's ID once the local log has the caller's commit index, which argument carries.
 func (m *Member) answerPing(ctx context.Context, argument []byte) ([]byte, error) {
-	if index, n := binary.Uvarint(argument); n > 0 {
-		if err := m.awaitStored(ctx, index); err != nil {
-			return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w",
-				m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
-		}
+	index, _ := binary.Uvarint(argument)
+	if err := m.awaitStored(ctx, index); err != nil {
+		return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w",
+			m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
 	}
 	return []byte(m.c.Local), nil
 }

@@ -236,8 +236,7 @@ type PlanReport struct {
 	Cost []string `json:"cost"`
 	// WayBack describes in words which version is kept for a rollback.
 	WayBack string `json:"way_back"`
-	// Data describes how the application's data is protected, in sentences. Servers with older library versions send
-	// null.
+	// Data describes how the application's data is protected, in sentences.
 	Data []string `json:"data"`
 	// Ready reports whether the upgrade may start, because no blocking check has failed.
 	Ready bool `json:"ready"`

@@ -22,10 +22,6 @@ type Feed interface {
 
 	// SetPolicy sets the cluster's policy for automatic updates, and returns p with its defaults applied.
 	SetPolicy(ctx context.Context, p FeedPolicy) (FeedPolicy, error)
-
-	// Signed returns this member's copy of the signed feed, for another member. If fresh is true, it polls the feed
-	// first.
-	Signed(ctx context.Context, fresh bool) (SignedFeed, error)
 }
 
 // FetchOptions are the options for downloading a release with [Feed.Fetch].

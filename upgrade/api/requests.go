@@ -137,7 +137,7 @@ type RollbackOptions struct {
 	AllowOutage bool
 
 	// To is the version that the caller expects to roll back to, or "" for any. If the target differs, the rollback is
-	// refused, unless To is listed in [StatusRollback.ByName]. Servers with older library versions ignore it.
+	// refused, unless To is listed in [StatusRollback.ByName].
 	To string
 
 	// Now first cancels an upgrade in progress. The rollback inherits that upgrade's AllowOutage and its excluded

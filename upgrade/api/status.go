@@ -65,8 +65,7 @@ type Status struct {
 	// Disabled is the reason why the responding member refuses upgrades, or "" if it accepts them.
 	Disabled string `json:"upgrades_disabled,omitempty"`
 
-	// MaxArchive is the size in bytes of the largest archive that the responding member accepts. Servers with older
-	// library versions report 0.
+	// MaxArchive is the size in bytes of the largest archive that the responding member accepts.
 	MaxArchive int64 `json:"max_archive,omitempty"`
 
 	// StopTimeout is the responding member's limit for its Stop hook, if that exceeds the default. The member may be
@@ -76,7 +75,7 @@ type Status struct {
 	// Left estimates the run's remaining time, without pauses and waits. It is 0 if no run is in progress.
 	Left time.Duration `json:"left_ns,omitempty"`
 
-	// Rollback describes what a rollback would do now. Servers with older library versions leave it nil.
+	// Rollback describes what a rollback would do now.
 	Rollback *StatusRollback `json:"rollback,omitempty"`
 
 	// Feed is the state of automatic updates, or nil if the responding member has no release feed.
@@ -93,7 +92,7 @@ type Status struct {
 	// has made one.
 	Analysis *StatusAnalysis `json:"analysis,omitempty"`
 
-	// Alarms lists the alarms that are raised and not overruled. Servers with older library versions omit it.
+	// Alarms lists the alarms that are raised and not overruled.
 	Alarms []Alarm `json:"alarms,omitempty"`
 	// RolledBack is the version that was rolled back automatically after its trial, although the run has not failed. It
 	// is cleared by a commit, by unstage, and when another release is staged.

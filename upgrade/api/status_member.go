@@ -45,9 +45,8 @@ type StatusMember struct {
 	// Previous is the version of the binary that the member keeps for a rollback, if any.
 	Previous *string `json:"previous"`
 
-	// LibraryVersion is the version of this library in the binary that the member runs, such as "0.7.0". It is
-	// "0.1.0 or 0.2.0" if the member's report does not distinguish these two. It is "" if it is unknown, or if the
-	// status comes from a server with 0.6.0 or older.
+	// LibraryVersion is the version of this library in the binary that the member runs, such as "0.8.0". It is
+	// "" if it is unknown.
 	LibraryVersion string `json:"library_version,omitempty"`
 
 	// Zone is the failure domain that the member reports, if any.

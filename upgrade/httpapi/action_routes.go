@@ -73,7 +73,7 @@ func (h *Handler) resume(c *call) (reply, error) {
 // one member. Members of this library never command each other, so exec starts the upgrade of all members, unless the
 // staged release is already running.
 func (h *Handler) exec(c *call) (reply, error) {
-	installed, err := h.c.Upgrader.Installed(c.r.Context())
+	installed, err := h.c.Upgrader.Internal().Installed(c.r.Context())
 	if err != nil {
 		return reply{}, err
 	}
@@ -93,8 +93,7 @@ func (h *Handler) unstage(c *call) (reply, error) {
 }
 
 // schemaUnchanged serves the operator's declaration that a failed database migration changed nothing, which lets
-// members on the older version serve again. It is a separate route, because older library versions would ignore an
-// option of unstage, and just discard the staged release.
+// members on the older version serve again.
 func (h *Handler) schemaUnchanged(c *call) (reply, error) {
 	o := api.UnstageOptions{By: c.by, Note: c.note, SchemaUnchanged: c.r.URL.Query().Get("version")}
 	if o.SchemaUnchanged == "" {

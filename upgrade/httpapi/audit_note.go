@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// An audit note is sent in headers, as percent-encoded UTF-8, because older library versions would refuse it in a body.
+// An audit note is sent in headers, as percent-encoded UTF-8, because the body may be an archive.
 const (
 	headerReason    = "Upgrade-Reason"
 	headerLocalUser = "Upgrade-Local-User"

@@ -51,8 +51,7 @@ type ClientConfig struct {
 	Auth func(r *http.Request) error
 
 	// Note is an audit note that is sent in the headers of every state-changing request. Its Reason is limited to one
-	// line of 200 bytes, and its LocalUser to one line of 64. The Note in a call's options is not sent. Servers with
-	// older library versions ignore notes.
+	// line of 200 bytes, and its LocalUser to one line of 64. The Note in a call's options is not sent.
 	Note tracking.Note
 
 	// Silent, if not nil, is called when a server has not responded to a read-only request for a few seconds. next is

@@ -3,19 +3,16 @@ package httpapi
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // Run starts the upgrade to the staged release, and returns the ID of the run. o.By is ignored, because the server
-// identifies the caller. Servers with older library versions refuse o.Rollout.
+// identifies the caller.
 func (c *Client) Run(ctx context.Context, o api.StartOptions) (string, error) {
 	q := queryOf(rollout.Start, rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, Plan: o.Plan})
 	body := rollout.Options{Rollout: o.Rollout, PauseAfter: max(o.PauseAfter, 0), BakeTime: o.BakeTime}
@@ -29,9 +26,6 @@ func (c *Client) Retry(ctx context.Context, o api.RetryOptions) (string, error) 
 }
 
 // Rollback starts a rollback to the previous version, and returns the ID of that run.
-//
-// Servers with older library versions do not support o.Now, and refuse a rollback during an upgrade. They also refuse
-// o.RestoreData and o.Rollout.
 func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, error) {
 	q := queryOf(rollout.Rollback,
 		rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, To: o.To, Now: o.Now})
@@ -39,14 +33,14 @@ func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, e
 }
 
 // begin asks a server to start an upgrade, retry or rollback, as route selects, and returns the ID of that run. New
-// options belong in body: older servers reject unknown JSON keys, but ignore unknown query parameters.
+// options belong in body: a server that does not know one then refuses the request, instead of ignoring the option.
 func (c *Client) begin(ctx context.Context, route string, query url.Values, body rollout.Options) (string, error) {
 	q := request{method: http.MethodPost, path: "system/upgrade/" + route, query: query, changes: true}
 	if data, _ := json.Marshal(body); string(data) != "{}" {
 		q.body = data
 	}
 	a, err := c.ask(ctx, q)
-	return a.header.Get(headerRun), explainRollout(err)
+	return a.header.Get(headerRun), err
 }
 
 // Commit finalizes an upgrade. The members delete their previous binaries, so rollback is no longer possible.
@@ -79,11 +73,6 @@ func (c *Client) Unstage(ctx context.Context) error {
 func (c *Client) DeclareSchemaUnchanged(ctx context.Context, version string) error {
 	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/schema-unchanged", changes: true,
 		query: url.Values{"version": {version}}})
-	if no := (*api.Refusal)(nil); errors.As(err, &no) && no.Kind == api.NotFound {
-		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
-			Message: "this server has an earlier version of the library, which cannot retract NoWayBack",
-			Remedy:  "ask a member with a later version; or cancel the upgrade, and install a fixed release"}
-	}
 	return err
 }
 
@@ -132,11 +121,6 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 	if err != nil {
 		return err
 	}
-
-	// A server that does not acknowledge the rollout options has ignored them.
-	if o.Rollout != (tracking.Rollout{}) && answer.header.Get(headerRollout) == "" {
-		return rolloutUnsupported()
-	}
 	return answer.decode(into)
 }
 
@@ -153,7 +137,7 @@ func (c *Client) Status(ctx context.Context) (api.Status, error) {
 	if err != nil {
 		return s, err
 	}
-	var has struct{ Status *string } // every library version sends this key
+	var has struct{ Status *string }
 	if err := a.decode(&has); err == nil && has.Status == nil {
 		return s, notTheAPI("what answers is another API: it says %s", excerptOf(a.body))
 	}
@@ -165,14 +149,3 @@ const statusPath = "system/upgrade/status"
 // statusQuery returns the query that makes the status route respond with an api.Status, rather than in its default
 // compatibility format.
 func statusQuery() url.Values { return url.Values{"view": {"2"}} }
-
-// Profile returns the upgrade's progress in Digital Rebar Provision's format; new code should use [Client.Status]. If
-// nothing is staged, the error is a refusal of kind NotFound.
-func (c *Client) Profile(ctx context.Context) (tracking.Profile, error) {
-	var p tracking.Profile
-	a, err := c.ask(ctx, request{method: http.MethodGet, path: statusPath})
-	if err != nil {
-		return p, err
-	}
-	return p, a.decode(&p)
-}

@@ -59,8 +59,8 @@ func TestClientCalls(t *testing.T) {
 	if f.upload.Size != 3 || f.upload.Digest != sum || !slices.Equal(progress, []int64{3}) {
 		t.Errorf("staged with %+v, progress %v", f.upload, progress)
 	}
-	if _, err := c.Legacy(ctx, strings.NewReader("abc"), -1, httpapi.UploadOptions{}); err != nil || f.upload.Size != -1 {
-		t.Errorf("Legacy: size %d, %v", f.upload.Size, err)
+	if _, err := c.Stage(ctx, strings.NewReader("abc"), -1, httpapi.UploadOptions{}); err != nil || f.upload.Size != -1 {
+		t.Errorf("Stage of an unknown length: size %d, %v", f.upload.Size, err)
 	}
 	if run, err := c.Run(ctx, upgrade.StartOptions{Plan: "5d1e90", Skip: []string{"a", "b"}}); err != nil || run != "r1" || f.start.Plan != "5d1e90" || len(f.start.Skip) != 2 {
 		t.Errorf("Run: %s, %v; %+v", run, err, f.start)
@@ -74,9 +74,6 @@ func TestClientCalls(t *testing.T) {
 	}
 	if s, err := c.Status(ctx); err != nil || s.Status != "staged" || s.Schema != upgrade.StatusSchema {
 		t.Errorf("Status: %+v, %v", s, err)
-	}
-	if p, err := c.Profile(ctx); err != nil || p.Params["status"] != "staged" {
-		t.Errorf("Profile: %+v, %v", p, err)
 	}
 	if err := c.Unstage(ctx); err != nil {
 		t.Errorf("Unstage: %v", err)

@@ -23,18 +23,18 @@ import (
 // ReasonUploadLost is the reason code of the error that a [Client] returns if the connection breaks during an upload.
 const ReasonUploadLost = reasons.UploadLost
 
-// UploadOptions are the options of [Client.Stage] and [Client.Legacy].
+// UploadOptions are the options of [Client.Stage].
 type UploadOptions struct {
 	Digest archive.Digest // the archive's digest, which the server verifies; optional
 	Skip   []string       // IDs of prerequisite checks to skip
 	Forget []string       // IDs of permanently lost members to exclude from the upgrade
 
 	// Replace is the ID of a staged upgrade whose archive this upload replaces, provided that the upgrade has not
-	// started. Servers with older library versions refuse this option.
+	// started.
 	Replace string
 
 	// FetchByWave lets the members of a fleet fetch the archive batch by batch during the upgrade, rather than all at
-	// upload time; see upgrade.StageOptions. Servers with older library versions refuse or ignore it.
+	// upload time; see upgrade.StageOptions.
 	FetchByWave bool
 
 	// Progress, if not nil, is called repeatedly with the total number of bytes sent. It is not called after the upload
@@ -48,17 +48,6 @@ type UploadOptions struct {
 // The upload is retried only if nothing has been read from body. After an error, body may still be read briefly. Stage
 // never closes it.
 func (c *Client) Stage(ctx context.Context, body io.Reader, size int64, o UploadOptions) (api.Staged, error) {
-	return c.upload(ctx, "system/upgrade/stage", body, size, o)
-}
-
-// Legacy uploads an archive like [Client.Stage], and starts the upgrade in the same request. It is for servers that
-// support only this single-request API.
-func (c *Client) Legacy(ctx context.Context, body io.Reader, size int64, o UploadOptions) (api.Staged, error) {
-	return c.upload(ctx, "system/upgrade", body, size, o)
-}
-
-// upload posts an archive to path. It fails over to other servers and retries only while the archive is unread.
-func (c *Client) upload(ctx context.Context, path string, from io.Reader, size int64, o UploadOptions) (api.Staged, error) {
 	header, err := uploadHeader(o.Digest)
 	if err != nil {
 		return api.Staged{}, err
@@ -72,13 +61,13 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 	if err := c.findLiveServer(ctx); err != nil {
 		return api.Staged{}, err
 	}
-	source := &uploadReader{from: from, progress: o.Progress}
+	source := &uploadReader{from: body, progress: o.Progress}
 	defer source.stop()
 
 	retries := uploadRetries{c: c}
 	for {
 		server := c.server()
-		answer, err := c.uploadOnce(ctx, server+path, query, source, size, header)
+		answer, err := c.uploadOnce(ctx, server+"system/upgrade/stage", query, source, size, header)
 		if err == nil {
 			return decodeStaged(answer)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // DefaultPrefix is the default URL path prefix of the API. Clients of Digital Rebar Provision expect it.
@@ -21,13 +22,12 @@ const DefaultPrefix = "/api/v3"
 
 // Default values of the upload limits in [Config].
 const (
-	DefaultMaxUpload   = archive.DefaultMaxSize // bytes
-	DefaultUploadIdle  = 30 * time.Second
-	DefaultUploadTotal = time.Hour
+	defaultUploadIdle  = 30 * time.Second
+	defaultUploadTotal = time.Hour
 )
 
-// MaxWait is the longest time for which a [Handler] holds a long poll, which is a request with "Prefer: wait".
-const MaxWait = 60 * time.Second
+// maxWait is the longest time for which a [Handler] holds a long poll, which is a request with "Prefer: wait".
+const maxWait = 60 * time.Second
 
 // MaxWaiting is the number of long polls (requests with "Prefer: wait") that a [Handler] holds at once. It applies
 // separately to callers with [RightRun] and to all others. Further long polls get 429, unless there is already a change
@@ -51,30 +51,24 @@ const (
 // with 401 rather than 403. A [Client] wraps it when a server responds with 401.
 var ErrUnauthenticated = errors.New("not authenticated")
 
-// An Upgrader performs the operations that a [Handler] exposes. *upgrade.Orchestrator implements it.
+// An Upgrader performs the operations that a [Handler] exposes. It is an *upgrade.Orchestrator, or a type that embeds
+// one and overrides some of its methods. No other implementation is supported, because the interface may gain methods.
 //
 // Its methods are called concurrently, with a context that ends with the request. To refuse a request, return or wrap
-// an *upgrade.Refusal. Any other error results in a 500 with the error's text. One result of Status or Record may be
-// sent to several callers.
-//
-// # Optional methods
-//
-// Applications implement and wrap Upgrader, so it will never gain a method. New operations get small interfaces such as
-// [Historian], which the handler detects by type assertion. If one is not implemented, only its route is refused, with
-// the kind Unsupported (501) and a specific reason such as [ReasonNoHistory]. A wrapper hides these methods unless it
-// forwards them, or embeds *upgrade.Orchestrator rather than this interface.
+// an *upgrade.Refusal. Any other error results in a 500 with the error's text. One result of Status may be sent to
+// several callers.
 type Upgrader interface {
 	// Stage reads a release archive from body and stores it for a later Start. It must wrap any error from body. If it
 	// fails, it discards what it has read before returning.
 	Stage(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error)
 
-	// Legacy combines Stage and Start, for clients that only use the single-request API. In a cluster, it refuses
-	// before reading body. The server must not restart until the whole response has been sent. An Orchestrator ensures
-	// this by calling Config.Drain, or by waiting for GraceTime if there is no Drain.
-	Legacy(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error)
+	// StageAndStart combines Stage and Start, for POST system/upgrade. In a cluster, it refuses before reading body. The
+	// server must not restart until the whole response has been sent. An Orchestrator ensures this by calling
+	// Config.Drain, or by waiting for GraceTime if there is no Drain.
+	StageAndStart(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error)
 
 	// Start begins the upgrade to the staged release, and returns the run's ID without waiting for it to finish. As
-	// with Legacy, the restart waits for the response. Start succeeds if the run is already in progress, because
+	// with StageAndStart, the restart waits for the response. Start succeeds if the run is already in progress, because
 	// clients repeat a request whose response was lost.
 	Start(ctx context.Context, o api.StartOptions) (run string, err error)
 
@@ -100,6 +94,12 @@ type Upgrader interface {
 	// response succeeds. If there was never anything to discard, it returns a refusal of kind NotFound.
 	Unstage(ctx context.Context, o api.UnstageOptions) error
 
+	// Restart begins a rolling restart, and returns its ID.
+	Restart(ctx context.Context, o api.RestartOptions) (id string, err error)
+
+	// Drain returns nil once a member may be stopped.
+	Drain(ctx context.Context, o api.DrainOptions) error
+
 	// Check runs the prerequisite checks of an upgrade. It changes nothing.
 	Check(ctx context.Context, o api.CheckOptions) (api.CheckReport, error)
 
@@ -109,26 +109,22 @@ type Upgrader interface {
 	// Status returns the status document that this library's clients display.
 	Status(ctx context.Context) (api.Status, error)
 
-	// Record returns the current run as it is stored in the members' shared state.
-	Record(ctx context.Context) (tracking.Run, error)
+	// History returns the results of recent upgrades and rollbacks, newest first.
+	History(ctx context.Context) ([]tracking.Ending, error)
 
 	// Wait blocks until the shared upgrade state has changed after revision since, and returns the revision to pass to
 	// the next call. If since is "", it returns the current revision immediately. No change between two calls is
 	// missed.
 	Wait(ctx context.Context, since tracking.Revision) (tracking.Revision, error)
 
-	// PeerReport returns this member's description of itself, for another member.
-	PeerReport(ctx context.Context) (api.PeerReport, error)
+	// Feed returns the operations on the release feed.
+	Feed() api.Feed
 
-	// PeerBlob opens an archive that the shared upgrade state refers to, so that another member can download it. It
-	// also returns the archive's size. The handler closes the reader.
-	PeerBlob(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error)
+	// MaxArchive returns the size in bytes of the largest release archive that Stage accepts.
+	MaxArchive() int64
 
-	// PeerLook makes this member reread the shared upgrade state, at another member's request.
-	PeerLook(ctx context.Context) error
-
-	// Installed reports whether the running binary is that of the staged release.
-	Installed(ctx context.Context) (bool, error)
+	// Internal returns the operations that serve the other members. Do not override it.
+	Internal() peerapi.Operations
 }
 
 // A Logger receives the log messages of a [Handler], with alternating keys and values in args. hclog.Logger and
@@ -168,12 +164,11 @@ type Config struct {
 	Prefix string
 
 	// MaxUpload is the maximum size of an upload in bytes. Normally leave it zero, so that upgrade.Config.MaxArchive is
-	// the only limit. If the Upgrader lacks the MaxArchive method of *upgrade.Orchestrator, zero means
-	// [DefaultMaxUpload].
+	// the only limit.
 	MaxUpload int64
 
-	UploadIdle  time.Duration // how long an upload may send no data; DefaultUploadIdle if zero
-	UploadTotal time.Duration // time limit for a whole upload; DefaultUploadTotal if zero
+	UploadIdle  time.Duration // how long an upload may send no data; 30 s if zero
+	UploadTotal time.Duration // time limit for a whole upload; an hour if zero
 
 	// Origins lists the web origins, as "https://host:port", whose pages may send requests other than GET. The server's
 	// own pages are always allowed. All others are refused, because browsers attach the operator's credentials; see
@@ -222,13 +217,13 @@ func New(c Config) (*Handler, error) {
 		checking:  make(slots, runningChecks),
 	}
 
-	// Without a MaxUpload, the upload limit grows with the Upgrader's own archive limit, if it reports one.
-	h.followsMaxArchive = c.MaxUpload == 0 && maxArchive(c.Upgrader) > 0
-	h.c.MaxUpload = cmp.Or(c.MaxUpload, max(DefaultMaxUpload, maxArchive(c.Upgrader)))
+	// Without a MaxUpload, the upload limit grows with the Upgrader's own archive limit.
+	h.followsMaxArchive = c.MaxUpload == 0
+	h.c.MaxUpload = cmp.Or(c.MaxUpload, max(archive.DefaultMaxSize, c.Upgrader.MaxArchive()))
 
 	// Fill in the other defaults.
-	h.c.UploadIdle = cmp.Or(c.UploadIdle, DefaultUploadIdle)
-	h.c.UploadTotal = cmp.Or(c.UploadTotal, DefaultUploadTotal)
+	h.c.UploadIdle = cmp.Or(c.UploadIdle, defaultUploadIdle)
+	h.c.UploadTotal = cmp.Or(c.UploadTotal, defaultUploadTotal)
 	h.c.Challenge = cmp.Or(c.Challenge, "Bearer")
 	if h.log == nil {
 		h.log = discard{}

@@ -1,12 +1,8 @@
 package httpapi_test
 
 import (
-	"encoding/json"
-	"errors"
-	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -50,33 +46,13 @@ func TestRolloutInAQueryIsNotIgnored(t *testing.T) {
 	}
 }
 
-// The server here answers as 4e0a1bc does: it ignores a query that it does not know, and refuses such a body.
-func TestEarlierServerKnowsNoRollout(t *testing.T) {
-	var sent string
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		sent = r.URL.RawQuery + string(body)
-		w.Header().Set("Content-Type", "application/json")
-		if strings.HasPrefix(string(body), `{"rollout"`) {
-			w.WriteHeader(http.StatusUnprocessableEntity)
-		}
-		json.NewEncoder(w).Encode(httpapi.Error{Type: string(api.Invalid), Reason: httpapi.ReasonBadRequest,
-			Messages: []string{`the body is not the JSON expected here: json: unknown field "rollout"`}})
-	}))
-	defer s.Close()
-	c, ctx := client(t, httpapi.ClientConfig{Servers: []string{s.URL}}), t.Context()
-	for route, ask := range map[string]func(tracking.Rollout) (any, error){
-		"run":      func(r tracking.Rollout) (any, error) { return c.Run(ctx, api.StartOptions{Rollout: r}) },
-		"rollback": func(r tracking.Rollout) (any, error) { return c.Rollback(ctx, api.RollbackOptions{Rollout: r}) },
-		"check":    func(r tracking.Rollout) (any, error) { return c.Check(ctx, api.CheckOptions{Rollout: r}) },
-		"plan":     func(r tracking.Rollout) (any, error) { return c.Plan(ctx, api.CheckOptions{Rollout: r}) },
-	} {
-		var no *api.Refusal
-		if _, err := ask(waves); !errors.As(err, &no) || no.Reason != "EarlierVersion" || no.Remedy == "" {
-			t.Errorf("%s: got %v", route, err)
-		}
-		if _, err := ask(tracking.Rollout{}); err != nil || sent != "" {
-			t.Errorf("%s without a rollout: sent %q, got %v", route, sent, err)
+// A client with library version 0.7.0 refuses a check or plan whose rollout options are not acknowledged.
+func TestRolloutInAQueryIsAcknowledged(t *testing.T) {
+	h := handler(t, config(staged()))
+	for _, route := range []string{"check?waves=2", "plan?by-zone"} {
+		response := do(h, http.MethodGet, httpapi.DefaultPrefix+"/system/upgrade/"+route, "")
+		if got := response.Header.Get("Upgrade-Rollout"); got != "1" {
+			t.Errorf("%s: status %d with Upgrade-Rollout %q, want 1", route, response.StatusCode, got)
 		}
 	}
 }

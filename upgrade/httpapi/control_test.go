@@ -214,10 +214,6 @@ func TestClientOptionsArrive(t *testing.T) {
 			_, err := c.Stage(t.Context(), strings.NewReader("zip"), 3, upload)
 			return uploaded, f.upload, err
 		},
-		"Legacy": func() (any, any, error) {
-			_, err := c.Legacy(t.Context(), strings.NewReader("zip"), 3, upload)
-			return uploaded, f.upload, err
-		},
 		"Run": func() (any, any, error) {
 			_, err := c.Run(t.Context(), start)
 			return start, f.start, err

@@ -28,7 +28,7 @@ type Handler struct {
 	routes    map[string]resource
 	uploading chan struct{} // holds one token while an upload is read
 
-	followsMaxArchive bool // Config.MaxUpload is unset, and the Upgrader reports its own limit
+	followsMaxArchive bool // Config.MaxUpload is unset
 
 	operators, viewers *readers // callers with RightRun, and without
 	checks, checking   slots    // limit the viewers' checks and plans that are accepted and running

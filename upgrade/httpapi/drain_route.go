@@ -5,16 +5,10 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 const drainPath = "system/upgrade/drain"
-
-// A drainer is an Upgrader that supports drains.
-type drainer interface {
-	Drain(context.Context, api.DrainOptions) error
-}
 
 type drainBody struct {
 	Member      string   `json:"member,omitempty"`
@@ -24,26 +18,15 @@ type drainBody struct {
 	Withdraw    bool     `json:"withdraw,omitempty"`
 }
 
-func drainUnsupported() error {
-	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
-		Message: "this server has an earlier version of the library, or an Upgrader without the method Drain",
-		Remedy:  "Upgrade it first; or stop one member at a time, and check the status in between."}
-}
-
 // drain serves POST drain. It responds with 204 once the member may be stopped, and with 429 while the caller has to ask
 // again.
 func (h *Handler) drain(c *call) (reply, error) {
-	u, ok := h.c.Upgrader.(drainer)
-	if !ok {
-		return reply{}, drainUnsupported()
-	}
-
 	var b drainBody
 	if err := h.options(c, &b); err != nil {
 		return reply{}, err
 	}
 
-	err := u.Drain(c.r.Context(), api.DrainOptions{
+	err := h.c.Upgrader.Drain(c.r.Context(), api.DrainOptions{
 		By: c.by, Note: c.note, Member: b.Member, Skip: b.Skip, AllowOutage: b.AllowOutage,
 		Follows: b.Follows, Withdraw: b.Withdraw,
 	})
@@ -70,8 +53,5 @@ func (c *Client) Drain(ctx context.Context, o api.DrainOptions) error {
 
 	body, _ := json.Marshal(drainBody{o.Member, o.Skip, o.AllowOutage, o.Follows, o.Withdraw})
 	_, err := c.exchange(ctx, c.server(), request{method: "POST", path: drainPath, body: body, changes: true})
-	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
-		return drainUnsupported()
-	}
 	return err
 }

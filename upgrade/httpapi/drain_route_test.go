@@ -47,10 +47,4 @@ func TestDrainRoute(t *testing.T) {
 			}
 		})
 	}
-
-	t.Run("an Upgrader without the method", func(t *testing.T) {
-		if r := do(granting(t, staged(), "run"), "POST", path, ""); r.StatusCode != 501 {
-			t.Errorf("status %d", r.StatusCode)
-		}
-	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,11 +17,15 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // fake is an Upgrader whose record is a value in memory.
 type fake struct {
+	httpapi.Upgrader // nil; a test that needs another method wraps the fake
+
 	mu      sync.Mutex
 	record  tracking.Run
 	changed chan struct{}
@@ -42,7 +47,7 @@ type fake struct {
 	rollback upgrade.RollbackOptions // of the last Rollback
 	commit   upgrade.CommitOptions   // of the last Commit
 	pause    upgrade.PauseOptions    // of the last Pause or Resume
-	upload   upgrade.StageOptions    // of the last Stage or Legacy
+	upload   upgrade.StageOptions    // of the last Stage or StageAndStart
 }
 
 var at = time.Date(2026, 11, 22, 12, 2, 41, 0, time.UTC)
@@ -101,7 +106,7 @@ func take(body io.Reader) (upgrade.Staged, error) {
 		Archive:  archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil))), Size: n}}, nil
 }
 
-func (f *fake) Legacy(ctx context.Context, body io.Reader, o upgrade.StageOptions) (upgrade.Staged, error) {
+func (f *fake) StageAndStart(ctx context.Context, body io.Reader, o upgrade.StageOptions) (upgrade.Staged, error) {
 	s, err := f.Stage(ctx, body, o)
 	if err != nil {
 		return s, err
@@ -230,6 +235,20 @@ func (f *fake) PeerBlob(ctx context.Context, d archive.Digest) (io.ReadSeekClose
 }
 
 func (f *fake) Installed(context.Context) (bool, error) { return f.installed, f.called("installed") }
+
+func (f *fake) PeerQuestion(_ context.Context, question json.RawMessage) (json.RawMessage, error) {
+	return question, f.called("question")
+}
+
+func (f *fake) PeerFeed(context.Context, bool) (api.SignedFeed, error) {
+	return api.SignedFeed{}, f.called("feed")
+}
+
+func (f *fake) PeerEndBake(context.Context) error { return f.called("end bake") }
+
+func (f *fake) Internal() peerapi.Operations { return f }
+
+func (f *fake) MaxArchive() int64 { return archive.DefaultMaxSize }
 
 // staged is a fake with something staged.
 func staged() *fake {

@@ -7,46 +7,27 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A Subscriber is an [Upgrader] that supports automatic updates from a release feed, and a bake time (monitoring after
-// an upgrade). The routes for these features require it. *upgrade.Orchestrator implements it.
-type Subscriber interface {
-	// Feed returns the operations on the release feed.
-	Feed() api.Feed
-
-	// PeerEndBake ends this member's post-upgrade monitoring. Another member requests this before it commits the
-	// upgrade, which deletes the previous binaries.
-	PeerEndBake(ctx context.Context) error
-}
-
-// subscribed returns an endpoint that needs the Upgrader's optional support for automatic updates and post-upgrade
-// monitoring. It calls serve if the Upgrader implements Subscriber, and refuses otherwise.
-func (h *Handler) subscribed(serve func(*call, Subscriber) (reply, error), rights ...Right) endpoint {
-	return endpoint{rights: rights, serve: func(c *call) (reply, error) {
-		s, ok := h.c.Upgrader.(Subscriber)
-		if !ok {
-			return reply{}, &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Message: "this server knows no feed and no bake time",
-				Remedy: "Give the Upgrader of its httpapi.Config the methods of httpapi.Subscriber."}
-		}
-		// Fetching the feed may take longer than the server's write timeout.
+// withoutWriteTimeout lifts the server's write timeout for serve, because fetching the feed may take longer.
+func withoutWriteTimeout(serve func(*call) (reply, error)) func(*call) (reply, error) {
+	return func(c *call) (reply, error) {
 		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{})
-		return serve(c, s)
-	}}
+		return serve(c)
+	}
 }
 
 // available serves the list of releases in the feed. It refreshes the feed only for callers with RightRun; others get a
 // redacted view of the cached feed.
-func (h *Handler) available(c *call, s Subscriber) (reply, error) {
+func (h *Handler) available(c *call) (reply, error) {
 	if !h.mayRun(c.r) {
 		if !h.checks.take() {
 			return reply{}, tooMany(maxChecks, "checks and plans of read-only callers")
 		}
 		defer h.checks.release()
 	}
-	offered, err := s.Feed().Available(c.r.Context(), h.mayRun(c.r))
+	offered, err := h.c.Upgrader.Feed().Available(c.r.Context(), h.mayRun(c.r))
 	if err != nil {
 		return reply{}, err
 	}
@@ -68,14 +49,14 @@ type latestBody struct {
 }
 
 // latest serves POST latest, which starts to download and stage a release from the feed.
-func (h *Handler) latest(c *call, s Subscriber) (reply, error) {
+func (h *Handler) latest(c *call) (reply, error) {
 	var sent latestBody
 	if err := h.options(c, &sent); err != nil {
 		return reply{}, err
 	}
 	o := api.FetchOptions{By: c.by, Note: c.note, Version: sent.Version, Skip: sent.Skip, Forget: sent.Forget,
 		FetchByWave: sent.Rollout.FetchByWave}
-	d, err := s.Feed().Fetch(c.r.Context(), o)
+	d, err := h.c.Upgrader.Feed().Fetch(c.r.Context(), o)
 	if err != nil {
 		return reply{}, err
 	}
@@ -84,13 +65,13 @@ func (h *Handler) latest(c *call, s Subscriber) (reply, error) {
 }
 
 // auto serves POST auto, which sets the policy for automatic updates.
-func (h *Handler) auto(c *call, s Subscriber) (reply, error) {
+func (h *Handler) auto(c *call) (reply, error) {
 	var p api.FeedPolicy
 	if err := h.options(c, &p); err != nil {
 		return reply{}, err
 	}
 	p.By = c.by
-	p, err := s.Feed().SetPolicy(c.r.Context(), p)
+	p, err := h.c.Upgrader.Feed().SetPolicy(c.r.Context(), p)
 	if err != nil {
 		return reply{}, err
 	}
@@ -99,8 +80,8 @@ func (h *Handler) auto(c *call, s Subscriber) (reply, error) {
 }
 
 // peerFeed serves the signed release feed to another member. A POST asks for a fresh copy.
-func peerFeed(c *call, s Subscriber) (reply, error) {
-	signed, err := s.Feed().Signed(c.r.Context(), c.r.Method == http.MethodPost)
+func (h *Handler) peerFeed(c *call) (reply, error) {
+	signed, err := h.c.Upgrader.Internal().PeerFeed(c.r.Context(), c.r.Method == http.MethodPost)
 	if err != nil {
 		return reply{}, err
 	}
@@ -108,8 +89,8 @@ func peerFeed(c *call, s Subscriber) (reply, error) {
 }
 
 // peerEndBake ends this member's bake time (post-upgrade monitoring) at another member's request.
-func peerEndBake(c *call, s Subscriber) (reply, error) {
-	return emptyReply(http.StatusNoContent), s.PeerEndBake(c.r.Context())
+func (h *Handler) peerEndBake(c *call) (reply, error) {
+	return emptyReply(http.StatusNoContent), h.c.Upgrader.Internal().PeerEndBake(c.r.Context())
 }
 
 // Available returns the releases that the server's release feed offers. If the caller has [RightRun], the server
@@ -132,11 +113,10 @@ func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownl
 // SetPolicy sets the cluster's policy for automatic updates, and returns p with defaults filled in.
 func (c *Client) SetPolicy(ctx context.Context, p api.FeedPolicy) (set api.FeedPolicy, err error) {
 	err = c.askFeed(ctx, request{method: http.MethodPost, path: "system/upgrade/auto", changes: true}, p, &set)
-	return set, explainRollout(err)
+	return set, err
 }
 
-// askFeed sends q to a feed route, with body as JSON, and decodes the response. It reports an unknown route as a server
-// that is too old for feeds.
+// askFeed sends q to a feed route, with body as JSON, and decodes the response.
 func (c *Client) askFeed(ctx context.Context, q request, body, into any) (err error) {
 	if body != nil {
 		q.body, err = json.Marshal(body)
@@ -145,10 +125,6 @@ func (c *Client) askFeed(ctx context.Context, q request, body, into any) (err er
 		}
 	}
 	a, err := c.ask(ctx, q)
-	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
-		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Remedy: "Upload an archive.",
-			Message: "this server has an earlier version of the library, which follows no feed"}
-	}
 	if err != nil {
 		return err
 	}

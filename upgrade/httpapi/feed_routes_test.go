@@ -11,9 +11,10 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
-// A subscriber is a fake Subscriber that records its calls.
+// A subscriber is a fake with a feed, which records its calls.
 type subscriber struct {
 	*fake
 	did []string
@@ -22,6 +23,8 @@ type subscriber struct {
 func (s *subscriber) do(what string) error { s.did = append(s.did, what); return nil }
 
 func (s *subscriber) Feed() api.Feed { return s }
+
+func (s *subscriber) Internal() peerapi.Operations { return s }
 
 func (s *subscriber) PeerEndBake(context.Context) error { return s.do("end") }
 
@@ -45,7 +48,7 @@ func (s *subscriber) SetPolicy(_ context.Context, p api.FeedPolicy) (api.FeedPol
 	return p, s.do("policy")
 }
 
-func (s *subscriber) Signed(context.Context, bool) (api.SignedFeed, error) {
+func (s *subscriber) PeerFeed(context.Context, bool) (api.SignedFeed, error) {
 	return api.SignedFeed{}, s.do("pass")
 }
 
@@ -98,12 +101,5 @@ func TestLatestFetchesByWave(t *testing.T) {
 	_, err := c.Fetch(t.Context(), api.FetchOptions{FetchByWave: true})
 	if err != nil || !slices.Contains(s.did, "by wave") {
 		t.Errorf("%q, %v", s.did, err)
-	}
-}
-
-func TestUpgraderWithoutAFeed(t *testing.T) {
-	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, config(staged()))).URL}, Retries: -1})
-	if _, err := c.Available(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "NoFeed") {
-		t.Error(err)
 	}
 }

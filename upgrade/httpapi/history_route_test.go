@@ -55,18 +55,3 @@ func TestHistory(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
-
-// An Upgrader without the History method still works, and the route explains what is missing.
-func TestUpgraderWithoutHistory(t *testing.T) {
-	h := handler(t, config(staged()))
-	got := do(h, http.MethodGet, httpapi.DefaultPrefix+"/system/upgrade/history", "")
-	if got.StatusCode != http.StatusNotImplemented {
-		t.Errorf("status %d, want 501", got.StatusCode)
-	}
-	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, h).URL}})
-	_, err := c.History(t.Context())
-	var no *upgrade.Refusal
-	if !errors.As(err, &no) || no.Kind != upgrade.Unsupported || no.Reason != httpapi.ReasonNoHistory {
-		t.Errorf("%v", err)
-	}
-}

@@ -137,7 +137,7 @@ func withWait(rep reply, wait time.Duration) reply {
 	return rep
 }
 
-// preferWait returns the duration in a "Prefer: wait" header, limited to MaxWait, or 0 if there is none.
+// preferWait returns the duration in a "Prefer: wait" header, limited to maxWait, or 0 if there is none.
 func preferWait(header http.Header) time.Duration {
 	for pref := range strings.SplitSeq(strings.Join(header.Values("Prefer"), ","), ",") {
 		pref, _, _ = strings.Cut(pref, ";")
@@ -149,7 +149,7 @@ func preferWait(header http.Header) time.Duration {
 		if err != nil {
 			return 0
 		}
-		return min(time.Duration(seconds)*time.Second, MaxWait)
+		return min(time.Duration(seconds)*time.Second, maxWait)
 	}
 	return 0
 }

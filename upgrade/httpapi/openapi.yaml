@@ -681,7 +681,7 @@ components:
   headers:
     ETag: { schema: { type: string } }
     Rollout:
-      description: The server has read waves, by-zone, max-down or max-failures. An earlier version ignores them, and does not send this.
+      description: The server has read waves, by-zone, max-down or max-failures.
       schema: { type: string }
 
   parameters:
@@ -1556,7 +1556,7 @@ components:
         version: { type: string }
         library_version:
           type: string
-          description: Of leaderlast in that binary, such as "0.7.0", or "0.1.0 or 0.2.0"; absent if it is unknown
+          description: Of leaderlast in that binary, such as "0.8.0"; absent if it is unknown
         holds: { type: boolean, description: "What is staged, and has verified it by itself" }
         digest: { type: string, description: Of the program that runs }
         state:

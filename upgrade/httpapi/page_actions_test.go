@@ -317,8 +317,7 @@ type offer struct {
 	fetched chan string
 }
 
-func (f *offering) Feed() api.Feed                    { return f.offer }
-func (f *offering) PeerEndBake(context.Context) error { return nil }
+func (f *offering) Feed() api.Feed { return f.offer }
 
 func (o offer) Available(context.Context, bool) (api.StatusFeed, error) {
 	return api.StatusFeed{Policy: api.FeedPolicy{Mode: "notify"}, Releases: []api.FeedRelease{{Version: "1.1.0", Notes: o.notes}}}, nil

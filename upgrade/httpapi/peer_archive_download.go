@@ -17,7 +17,7 @@ import (
 // peerBlob sends an archive, or the requested byte range of it, to another member.
 func (h *Handler) peerBlob(c *call) (reply, error) {
 	digest := archive.Digest(strings.TrimPrefix(c.path, peerBlobs))
-	src, size, err := h.c.Upgrader.PeerBlob(c.r.Context(), digest)
+	src, size, err := h.c.Upgrader.Internal().PeerBlob(c.r.Context(), digest)
 	if err != nil {
 		return reply{}, err
 	}

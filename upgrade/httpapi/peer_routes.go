@@ -1,13 +1,10 @@
 package httpapi
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"time"
-
-	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // peerRoutes is the path prefix of requests between members. peerBlobs, followed by a digest, is the path of an
@@ -23,7 +20,7 @@ const sendIdle = 10 * time.Second
 
 // peerReport sends this member's description of its own state to another member.
 func (h *Handler) peerReport(c *call) (reply, error) {
-	report, err := h.c.Upgrader.PeerReport(c.r.Context())
+	report, err := h.c.Upgrader.Internal().PeerReport(c.r.Context())
 	if err != nil {
 		return reply{}, err
 	}
@@ -51,7 +48,7 @@ func (h *Handler) peerCheck(c *call) (reply, error) {
 
 // peerLook makes this member reread the shared upgrade state, at another member's request.
 func (h *Handler) peerLook(c *call) (reply, error) {
-	if err := h.c.Upgrader.PeerLook(c.r.Context()); err != nil {
+	if err := h.c.Upgrader.Internal().PeerLook(c.r.Context()); err != nil {
 		return reply{}, err
 	}
 	return emptyReply(http.StatusNoContent), nil
@@ -61,25 +58,15 @@ func (h *Handler) peerLook(c *call) (reply, error) {
 const maxQuestion = 256 << 10
 
 // peerQuestion passes another member's JSON query, such as for a checksum of this member's data, to the Upgrader, and
-// responds with its answer. If the Upgrader lacks the optional method PeerQuestion, it responds with 404, as older
-// library versions do.
+// responds with its answer.
 func (h *Handler) peerQuestion(c *call) (reply, error) {
-	u, ok := h.c.Upgrader.(interface {
-		PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error)
-	})
-	if !ok {
-		return reply{}, &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchPath,
-			Message: "this server answers no questions about its replica",
-			Remedy:  "Give the Upgrader of its httpapi.Config the method PeerQuestion."}
-	}
-
 	var question json.RawMessage
 	if err := h.decode(c, maxQuestion, &question, ignoreUnknownKeys); err != nil {
 		return reply{}, err
 	}
 
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{}) // a checksum may take long
-	answer, err := u.PeerQuestion(c.r.Context(), question)
+	answer, err := h.c.Upgrader.Internal().PeerQuestion(c.r.Context(), question)
 	if err != nil {
 		return reply{}, err
 	}

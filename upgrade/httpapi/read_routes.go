@@ -12,9 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// StatusMediaType is the Accept header value that makes the status route return an upgrade.Status, rather than the
+// statusMediaType is the Accept header value that makes the status route return an upgrade.Status, rather than the
 // default format of Digital Rebar Provision.
-const StatusMediaType = "application/vnd.leaderlast.status+json"
+const statusMediaType = "application/vnd.leaderlast.status+json"
 
 // A view reads the record, and returns one route's response and ETag for a caller in the group g.
 type view func(ctx context.Context, g *readers) (doc reply, etag string, err error)
@@ -28,7 +28,7 @@ func (h *Handler) status(c *call) (reply, error) {
 	}
 
 	show := h.profileView(func(p tracking.Profile) (any, error) { return p, nil })
-	askedByHeader := asked == "" && accepts(c.r, StatusMediaType)
+	askedByHeader := asked == "" && accepts(c.r, statusMediaType)
 	if asked == "2" || askedByHeader {
 		show = h.statusView(c.r)
 		c.statusView = true
@@ -83,7 +83,7 @@ func (h *Handler) sharedStatus(ctx context.Context, group *readers) (api.Status,
 // read-only callers.
 func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Profile, error) {
 	return g.profiles.do(ctx, func(ctx context.Context) ([]tracking.Profile, error) {
-		run, err := h.c.Upgrader.Record(ctx)
+		run, err := h.c.Upgrader.Internal().Record(ctx)
 		if err != nil {
 			return nil, err
 		}

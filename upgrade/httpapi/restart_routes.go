@@ -7,19 +7,13 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 const restartPath = "system/upgrade/restart"
 
-// headerFollows carries api.RestartOptions.Follows. Older servers would refuse that in the body or the query.
+// headerFollows carries api.RestartOptions.Follows.
 const headerFollows = "Upgrade-Follows"
-
-// A restarter is an Upgrader that supports rolling restarts, including api.UnstageOptions.Restart.
-type restarter interface {
-	Restart(context.Context, api.RestartOptions) (string, error)
-}
 
 type restartBody struct {
 	Members     []string `json:"members,omitempty"`
@@ -32,24 +26,14 @@ type restartBody struct {
 	Stagger time.Duration `json:"stagger_ns,omitempty"`
 }
 
-func restartUnsupported() error {
-	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion,
-		Message: "this server has an earlier version of the library, or an Upgrader without the method Restart",
-		Remedy:  "Upgrade it first, or restart the members manually, one at a time."}
-}
-
 // restart serves POST restart, which begins a rolling restart of the members.
 func (h *Handler) restart(c *call) (reply, error) {
-	upgrader, ok := h.c.Upgrader.(restarter)
-	if !ok {
-		return reply{}, restartUnsupported()
-	}
 	var sent restartBody
 	if err := h.options(c, &sent); err != nil {
 		return reply{}, err
 	}
 
-	id, err := upgrader.Restart(c.r.Context(), api.RestartOptions{
+	id, err := h.c.Upgrader.Restart(c.r.Context(), api.RestartOptions{
 		By:             c.by,
 		Note:           c.note,
 		Members:        sent.Members,
@@ -71,9 +55,6 @@ func (h *Handler) restart(c *call) (reply, error) {
 // cancelRestart serves DELETE restart, which cancels a rolling restart. The Upgrader does that through an option of
 // Unstage, its general method for cancelling.
 func (h *Handler) cancelRestart(c *call) (reply, error) {
-	if _, ok := h.c.Upgrader.(restarter); !ok { // its Unstage would remove the archive
-		return reply{}, restartUnsupported()
-	}
 	id := c.r.URL.Query().Get("id")
 	if id == "" {
 		return reply{}, badRequest("id is missing; it names the restart to cancel")
@@ -101,9 +82,7 @@ func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, err
 	}
 
 	a, err := c.exchange(ctx, c.server(), q)
-	if no := refusalOf(err); no != nil && no.Reason == ReasonNoSuchPath {
-		err = restartUnsupported()
-	} else if temporary(err) {
+	if temporary(err) {
 		err = outcomeUnknown(err)
 	}
 	return a.header.Get(headerRun), err

@@ -65,11 +65,6 @@ func TestRestartRoute(t *testing.T) {
 			c.status == 202 && r.Header.Get("Upgrade-Run") != "s1" {
 			t.Errorf("%+v: status %d, calls %q", c, r.StatusCode, f.seen())
 		}
-		f = staged()
-		r = do(granting(t, f, c.rights), c.method, path+c.query, c.body)
-		if c.call != "" && r.StatusCode != 501 || len(f.seen()) > 0 {
-			t.Errorf("%+v without the method: status %d, calls %q", c, r.StatusCode, f.seen())
-		}
 	}
 }
 

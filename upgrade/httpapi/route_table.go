@@ -28,11 +28,11 @@ func (h *Handler) actionRoutes() map[string]resource {
 
 	pause := changeEndpoint(h.pause, none, RightAbort)
 	pause.altRight = RightRun
-	latest := changeEndpoint(h.subscribed(h.latest).serve, optionsOf(rollout.Latest), RightStage, RightRun)
-	auto := changeEndpoint(h.subscribed(h.auto).serve, optionsOf(rollout.Auto), RightStage, RightRun)
+	latest := changeEndpoint(withoutWriteTimeout(h.latest), optionsOf(rollout.Latest), RightStage, RightRun)
+	auto := changeEndpoint(withoutWriteTimeout(h.auto), optionsOf(rollout.Auto), RightStage, RightRun)
 
 	return map[string]resource{
-		"system/upgrade": onPost(changeEndpoint(h.legacy, upload, RightStage, RightRun)),
+		"system/upgrade": onPost(changeEndpoint(h.stageAndStart, upload, RightStage, RightRun)),
 		"system/upgrade/stage": upgradeResource(map[string]endpoint{
 			http.MethodPost:   changeEndpoint(h.stage, upload, RightStage),
 			http.MethodDelete: changeEndpoint(h.unstage, none, RightAbort),
@@ -66,7 +66,7 @@ func (h *Handler) readRoutes() map[string]resource {
 		"system/upgrade/history":      onGet(endpoint{rights: read, serve: h.history}),
 		"system/upgrade/check":        checkResource(h.check, "installed"),
 		"system/upgrade/plan":         checkResource(h.plan),
-		"system/upgrade/available":    onPost(h.subscribed(h.available, RightStatus)),
+		"system/upgrade/available":    onPost(endpoint{rights: read, serve: withoutWriteTimeout(h.available)}),
 		"system/upgrade/openapi.yaml": onGet(endpoint{rights: read, serve: h.describe}),
 
 		"system/upgrade/status": {
@@ -84,6 +84,7 @@ func (h *Handler) readRoutes() map[string]resource {
 // memberRoutes returns the routes that other members call.
 func (h *Handler) memberRoutes() map[string]resource {
 	peer := []Right{RightPeer}
+	feed := endpoint{rights: peer, serve: withoutWriteTimeout(h.peerFeed)}
 
 	return map[string]resource{
 		"system/upgrade/peer/report":   onGet(endpoint{rights: peer, serve: h.peerReport}),
@@ -91,11 +92,11 @@ func (h *Handler) memberRoutes() map[string]resource {
 		"system/upgrade/peer/look":     onPost(endpoint{rights: peer, serve: h.peerLook}),
 		"system/upgrade/peer/question": onPost(endpoint{rights: peer, serve: h.peerQuestion}),
 		"system/upgrade/peer/feed": upgradeResource(map[string]endpoint{
-			http.MethodGet:  h.subscribed(peerFeed, RightPeer),
-			http.MethodPost: h.subscribed(peerFeed, RightPeer),
+			http.MethodGet:  feed,
+			http.MethodPost: feed,
 		}),
 		"system/upgrade/peer/bake": upgradeResource(map[string]endpoint{
-			http.MethodDelete: h.subscribed(peerEndBake, RightPeer),
+			http.MethodDelete: {rights: peer, serve: withoutWriteTimeout(h.peerEndBake)},
 		}),
 	}
 }

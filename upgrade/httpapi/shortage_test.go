@@ -23,6 +23,8 @@ func (f *frozenRecord) Status(context.Context) (api.Status, error) {
 	return api.Status{Schema: api.StatusSchema, Status: "working", Revision: 7, Waiting: f.waiting.Load()}, nil
 }
 
+func (f *frozenRecord) MaxArchive() int64 { return 1 }
+
 func (f *frozenRecord) Wait(ctx context.Context, since tracking.Revision) (tracking.Revision, error) {
 	if since != "" {
 		<-ctx.Done()

@@ -18,15 +18,15 @@ type BlobInfo struct {
 	Staged *api.Staged `json:",omitempty"`
 }
 
-// receive is the signature of Upgrader.Stage and Upgrader.Legacy.
+// receive is the signature of Upgrader.Stage and Upgrader.StageAndStart.
 type receive func(context.Context, io.Reader, api.StageOptions) (api.Staged, error)
 
 // stage serves POST stage, which uploads and stores a release archive without installing it.
 func (h *Handler) stage(c *call) (reply, error) { return h.upload(c, "staged", h.c.Upgrader.Stage) }
 
-// legacy serves POST system/upgrade, which uploads an archive and starts the upgrade in one request.
-func (h *Handler) legacy(c *call) (reply, error) {
-	return h.upload(c, "staged and started", h.c.Upgrader.Legacy)
+// stageAndStart serves POST system/upgrade, which uploads an archive and starts the upgrade in one request.
+func (h *Handler) stageAndStart(c *call) (reply, error) {
+	return h.upload(c, "staged and started", h.c.Upgrader.StageAndStart)
 }
 
 // upload validates an upload request and streams its body to receive. Only one upload is accepted at a time. done is

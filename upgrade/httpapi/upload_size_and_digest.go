@@ -12,22 +12,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// maxArchive returns the size in bytes of the largest release archive that u accepts, or 0 if u does not report it.
-func maxArchive(u Upgrader) int64 {
-	if l, ok := u.(interface{ MaxArchive() int64 }); ok {
-		return l.MaxArchive()
-	}
-	return 0
-}
-
 // archiveTooLarge returns the refusal for an upload that exceeds Config.MaxUpload. The remedy mentions that field only
 // if raising MaxArchive would not be enough.
 func (h *Handler) archiveTooLarge() *api.Refusal {
-	limit := h.c.MaxUpload
+	limit := min(h.c.MaxUpload, h.c.Upgrader.MaxArchive())
 	remedy := "Pack less, or raise Config.MaxArchive of the server"
-	if own := maxArchive(h.c.Upgrader); own > 0 && own <= limit {
-		limit = own
-	}
 	if !h.followsMaxArchive {
 		remedy += ", and with it MaxUpload of its httpapi.Config, which has refused this upload"
 	}

@@ -46,7 +46,7 @@ func (m *member) awaitStart(timeout time.Duration, ready func() error) (err erro
 	servertest.Poll(timeout, func() bool {
 		var status api.Status
 		status, err = m.status()
-		if path := status.ProgramPath; path != "" && path != m.Tool { // older library versions report no path
+		if path := status.ProgramPath; path != "" && path != m.Tool { // the status is empty after an error
 			err = fmt.Errorf("the upgrade commands reach another server, %s; use an upgrade directory in {dir}", path)
 			return true
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/nextupgrade"
 )
 
-// A rehearsal drives binaries with any version of the library, and these report two facts only as text.
+// The binaries that a rehearsal drives report two facts only as text.
 
 // reportsLostFeed reports whether a line of the transcript warns that the new version has no feed address.
 func reportsLostFeed(line string) bool { return strings.Contains(line, nextupgrade.LostFeed) }

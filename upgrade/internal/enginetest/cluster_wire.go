@@ -74,7 +74,7 @@ func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return replyJSON(p.Check(r.Context(), opt))
 	case "feed":
-		return replyJSON(p.Feed().Signed(r.Context(), r.Method == http.MethodPost))
+		return replyJSON(p.PeerFeed(r.Context(), r.Method == http.MethodPost))
 	case "bake":
 		if err := p.PeerEndBake(r.Context()); err != nil {
 			return nil, err

@@ -27,6 +27,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -55,6 +56,7 @@ type Crowd struct {
 // A Member is one server of a Crowd.
 type Member struct {
 	*upgrade.Orchestrator
+	peerapi.Operations
 	id      string
 	Path    string // path of its binary
 	Srv     *httptest.Server
@@ -148,6 +150,7 @@ func (c *Crowd) Boot(m *Member) *Member {
 	if err != nil {
 		c.T.Fatal(err)
 	}
+	m.Operations = m.Internal()
 	handler, err := httpapi.New(httpapi.Config{Upgrader: m.Orchestrator, Authorize: func(r *http.Request, right httpapi.Right) error {
 		if right == httpapi.RightPeer && r.Header.Get("Authorization") != peerToken {
 			return httpapi.ErrUnauthenticated

@@ -200,6 +200,7 @@ func (m *Machine) Boot() *Proc {
 	if err != nil {
 		m.T.Fatal(err)
 	}
+	p.Operations = p.Internal()
 	p.Guard, p.Binaries = own, *Private[*binaries.Set](p.Orchestrator)
 	p.Trust = *Private[staging.Trust](p.Orchestrator)
 	if m.booted != nil {

@@ -15,11 +15,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // A Proc is one simulated process of a Machine, from its start to its exit.
 type Proc struct {
 	*upgrade.Orchestrator
+	peerapi.Operations
 	Ctx   context.Context
 	Kill  context.CancelCauseFunc
 	Ended chan struct{}

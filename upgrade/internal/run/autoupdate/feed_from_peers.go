@@ -71,7 +71,7 @@ func (f *Follower) known() api.PeerFeed {
 	return own
 }
 
-// Signed returns this member's copy of the feed file, after a poll if fresh is set. It implements api.Feed.
+// Signed returns this member's copy of the feed file, after a poll if fresh is set.
 func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, error) {
 	if err := f.checkEnabled(); err != nil {
 		return api.SignedFeed{}, err
