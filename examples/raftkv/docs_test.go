@@ -72,7 +72,7 @@ func TestDocs(t *testing.T) {
 		t.Errorf("the page has %d lines, and these are not in main.go, or not in that place: %q", len(shown), foreign)
 	}
 	notForCopying := func(line string) bool {
-		return strings.Contains(line, `"min-healthy"`) || strings.Contains(line, "legacy")
+		return strings.Contains(line, `"min-healthy"`) || strings.Contains(line, "existingUpgradeDir")
 	}
 	news = slices.DeleteFunc(news, notForCopying)
 	if hidden := added(shown, news); len(hidden) > 0 {

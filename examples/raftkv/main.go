@@ -38,9 +38,8 @@ func main() {
 	dir := flag.String("dir", "data", "where it keeps its data")
 	members := flag.String("members", "m1=127.0.0.1:7081", "all members, and where they find each other")
 	flag.DurationVar(&self.Upgrade.MinHealthy, "min-healthy", 0, "length of a trial; 0 is the library's default")
-	flag.Func("certs", "deprecated: directory with ca.pem, member.pem and member.key", legacyCerts(&peers))
 	flag.Parse()
-	self.Dir = legacyDir(*dir)
+	self.Dir = existingUpgradeDir(*dir)
 
 	s := &store{values: map[string]string{}}
 	if err := s.open(*id, *dir, *members, peers); err != nil {

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -16,27 +18,40 @@ import (
 )
 
 func TestUpgrade(t *testing.T) {
-	tlsFlags := []string{"-tls-ca={certs}/ca.pem", "-tls-cert={certs}/member.pem", "-tls-key={certs}/member.key"}
-	rehearseCluster(t, "HEAD", tlsFlags, nil)
+	rehearseCluster(t, "HEAD")
 }
 
-// A cluster of library version 0.6.0 keeps its flag -certs and its upgrade directory.
 func TestUpgradeFromReleased(t *testing.T) {
-	rehearseCluster(t, committest.Sixth, []string{"-certs={certs}"}, []string{"RAFTKV_DIR=data/upgrades"})
+	rehearseCluster(t, committest.Oldest)
+}
+
+func TestExistingUpgradeDirIsKept(t *testing.T) {
+	data := t.TempDir()
+	if got := existingUpgradeDir(data); got != "" {
+		t.Errorf("without such a directory: %q, want the default", got)
+	}
+
+	want := filepath.Join(data, "upgrades")
+	if err := os.Mkdir(want, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got := existingUpgradeDir(data); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 // rehearseCluster upgrades three members from revision to the working tree, and verifies that no write is lost.
-func rehearseCluster(t *testing.T, revision string, tlsFlags, env []string) {
+func rehearseCluster(t *testing.T, revision string) {
 	tiertest.Need(t, tiertest.Proof)
 	hosttest.Needs(t, exec.Command("git", "cat-file", "-e", revision+":./main.go").Run() == nil, "the Git history")
 
 	args := []string{"-id={member}", "-http={addr}", "-members={peers:{member}={host}:7000}", "-min-healthy=1s"}
+	tlsFlags := []string{"-tls-ca={certs}/ca.pem", "-tls-cert={certs}/member.pem", "-tls-key={certs}/member.key"}
 	written := 0
 	upgradetest.Rehearse(t, upgradetest.Rehearsal{
 		Revision: revision,
 		Members:  3,
 		Args:     append(args, tlsFlags...),
-		Env:      env,
 		Files:    map[string]string{"release.pub": "{key}"},
 		Request:  func(ctx context.Context, addr string) error { return put(ctx, addr, "load", "x") },
 		Check: func(ctx context.Context, step upgradetest.Step) error {
