@@ -91,7 +91,7 @@ func (c *call) flushCodingCheck() {
 	}
 }
 
-// endCodingCheck returns undelivered if the body does not decode, and otherwise r, which is the result so far.
+// endCodingCheck returns failed if the body does not decode, and otherwise r, which is the result so far.
 func (c *call) endCodingCheck(r result) result {
 	check := c.coding
 	if check == nil || len(check.start) == 0 || !r.succeeded() {
@@ -115,7 +115,7 @@ func (c *call) endCodingCheck(r result) result {
 			route.checksLeft.Store(checksAfterFailure)
 		}
 	}
-	return undelivered
+	return failed
 }
 
 // isComplete reports whether the handler of a response with the result r has written all that it meant to.

@@ -11,9 +11,9 @@ type Outline struct {
 	// The response may have more traits of these kinds, in a part that was not inspected.
 	HidesKeys, HidesValues, HidesType bool
 
-	// The keys in whose values this inspection was cut, and a baseline's would have been, or WholeBody. Traits has
-	// nothing that depends on how those values continue.
-	CutKey, BaselineCutKey Trait
+	// CutKey is the key in whose value this inspection was cut, or WholeBody. Traits has nothing that depends on how that
+	// value continues.
+	CutKey Trait
 
 	// EmptyLists has the keys whose value is [], except in the elements of an array. WholeBody stands for the body.
 	EmptyLists []Trait

@@ -249,22 +249,7 @@ func (i *inspection) describeJSON(o *Outline, body []byte) []Trait {
 	if i.isCut(body) {
 		o.CutKey = scan.lastKey
 	}
-	o.BaselineCutKey = i.keyAtBaselineCut(body)
 	return scan.traits
-}
-
-// keyAtBaselineCut returns the key in whose value a baseline would have cut this response, if the inspection has read
-// further, and otherwise WholeBody.
-func (i *inspection) keyAtBaselineCut(body []byte) Trait {
-	if max(len(body), len(i.start)) <= baselineBytes {
-		return WholeBody
-	}
-
-	short := *i
-	short.limit = baselineBytes
-	short.start = i.start[:min(len(i.start), baselineBytes)]
-	start, _ := short.decoded()
-	return scanJSON(start).lastKey
 }
 
 // isJSONSequence reports whether a media type has several JSON texts in one body, as application/x-ndjson does.

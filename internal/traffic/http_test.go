@@ -150,7 +150,7 @@ func TestOneAllocation(t *testing.T) {
 	post.Body = io.NopCloser(strings.NewReader("body"))
 	watched := New()
 	for v := range View(views) {
-		watched.Watch(v, Routes{Names: []string{"GET /organizations/repositories/pull-requests"}, Prefixes: v == 0})
+		watched.Watch(v, []string{"GET /organizations/repositories/pull-requests"})
 	}
 	routed := request("GET", long)
 	routed.Pattern = "GET /organizations/{kind}/{rest...}"
@@ -196,7 +196,7 @@ func BenchmarkRequest(b *testing.B) {
 // BenchmarkServeWatched is BenchmarkServe during an analysis.
 func BenchmarkServeWatched(b *testing.B) {
 	m := New()
-	m.Watch(PreviousBinary, Routes{Names: []string{"GET /api/users/:id"}})
+	m.Watch(PreviousBinary, []string{"GET /api/users/:id"})
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		for serve := serving(m, request("GET", "/api/users/42"), 200); pb.Next(); {

@@ -5,7 +5,6 @@ import (
 	"hash/maphash"
 	"io/fs"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -170,49 +169,31 @@ func (m *Meter) Merge(replacements map[string]string) {
 // the view.
 //
 // These routes are found without the router's pattern, because the router may be what the release has broken.
-func (m *Meter) Watch(v View, watched Routes) {
+func (m *Meter) Watch(v View, names []string) {
 	if m.off() {
 		return
 	}
 	m.reader.Lock()
 	defer m.reader.Unlock()
-	if len(watched.Names) == 0 {
+	if len(names) == 0 {
 		m.tables[1+v].Store(nil) // the tables of the views follow the Meter's own
 		return
 	}
 
-	routes := m.routesToWatch(v, watched)
-
-	// unmatched counts the requests that match no route. Prefixes means that the other process has an older library
-	// version, which judges requests only by their status.
-	unmatched := newRoute()
-	unmatched.byStatus = watched.Prefixes
-	unmatched.ignoreDelivery.Store(watched.IgnoreDelivery)
-
-	t := newTable(routes, unmatched)
-	t.prefixes = watched.Prefixes
-	m.tables[1+v].Store(t)
-}
-
-// routesToWatch returns the routes of watched by name, for the view v. A route that the view already has is kept, with
-// its open streams and its settings, unless the naming scheme has changed. The caller holds m.reader.
-func (m *Meter) routesToWatch(v View, watched Routes) map[string]*route {
 	routes := map[string]*route{}
-	for _, name := range watched.Names {
+	for _, name := range names {
 		addRoute(routes, name)
 	}
 
-	oldTable := m.tables[1+v].Load()
-	sameNaming := oldTable != nil && oldTable.prefixes == watched.Prefixes
-	for name, route := range routes {
-		route.byStatus = watched.Prefixes // older library versions name routes by prefix, and judge only the status
-		route.mayExpire = slices.Contains(watched.MayExpire, name)
-		if sameNaming && oldTable.routes[name] != nil {
-			routes[name] = oldTable.routes[name]
+	// A route that the view already has is kept, with its open streams.
+	if old := m.tables[1+v].Load(); old != nil {
+		for name := range routes {
+			if kept := old.routes[name]; kept != nil {
+				routes[name] = kept
+			}
 		}
-		routes[name].ignoreDelivery.Store(watched.IgnoreDelivery)
 	}
-	return routes
+	m.tables[1+v].Store(newTable(routes, newRoute()))
 }
 
 // Disable turns the Meter off permanently. Handlers then get net/http's ResponseWriter unwrapped.
@@ -310,7 +291,7 @@ func (p pending) endJob(err error) {
 	}
 
 	// There is no HTTP status and no router, so res is also the result by status, and the pattern is empty.
-	p.end(res, res, "", p.age())
+	p.end(res, "", p.age())
 }
 
 // MayLackRoutes makes the status 501 a rejection on routes that this process has never served, because clients may still

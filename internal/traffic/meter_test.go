@@ -112,7 +112,7 @@ func TestDisabledAndNilMeters(t *testing.T) {
 		m.Track([]string{"job"})
 		m.Request("job")(nil)
 		m.Merge(map[string]string{"job": Other})
-		m.Watch(PreviousBinary, Routes{Names: []string{"job"}})
+		m.Watch(PreviousBinary, []string{"job"})
 		m.AddConnections(1)
 		m.Drop(TLS)
 		real := &stubWriter{}
@@ -218,7 +218,7 @@ func FuzzNamesSurviveJSON(f *testing.F) {
 		run := func(m *Meter, err error) []string {
 			m.Request(path)(err)
 			p, r := m.begin(method, path), map[bool]result{true: good, false: failed}[err == nil]
-			p.end(r, r, "", 0)
+			p.end(r, "", 0)
 			return slices.Sorted(maps.Keys(m.Take().Routes))
 		}
 		names := run(New(), nil)

@@ -233,8 +233,7 @@ func isWord(segment string) bool {
 }
 
 // isLongName reports whether a segment that is too long for isWord consists of words, as CreateCheckoutSession does. A
-// random token has more capitals or digits, or nothing between its words. ":id" must still match such a name, as it
-// does in the baselines of older library versions.
+// random token has more capitals or digits, or nothing between its words.
 func isLongName(segment string) bool {
 	if isWord(segment) || !isIdentifier(segment) || count(segment, isDigit) > maxDigits {
 		return false
@@ -264,28 +263,6 @@ func count[T string | []byte](s T, matches func(rune) bool) (n int) {
 		}
 	}
 	return n
-}
-
-// appendPrefix appends the route name that the older library version 9f6fcb3c gives to a request: its method, and up to
-// three path segments before the first ID. It is needed to compare traffic with a baseline that such a version has
-// recorded.
-func appendPrefix(name []byte, method, path string) []byte {
-	if len(method) > 16 || !isWord(method) {
-		method = "OTHER"
-	}
-	name = append(append(name, method...), " /"...)
-	for i := range 3 {
-		var segment string
-		segment, path = cutSegment(path)
-		if !isWord(segment) {
-			break
-		}
-		if i > 0 {
-			name = append(name, '/')
-		}
-		name = append(name, segment...)
-	}
-	return name
 }
 
 // cleanName makes a name short and valid UTF-8, so that it still matches after it was stored as JSON.

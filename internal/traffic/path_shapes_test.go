@@ -138,41 +138,23 @@ func TestViewsKeepTheirRoutes(t *testing.T) {
 	m, mux := New(), http.NewServeMux()
 	mux.Handle("GET /people/{id}", status(200))
 	mux.Handle("GET /users/export", status(200))
-	m.Watch(PreviousBinary, Routes{Names: []string{"GET /people/{name}", "GET /users/*", "GET /"}})
-	m.Watch(PreviousLeader, Routes{Names: []string{"GET /people", "GET /a/b/c", "GET /"}, Prefixes: true})
+	m.Watch(PreviousBinary, []string{"GET /people/{name}", "GET /users/*", "GET /"})
+	m.Watch(PreviousLeader, []string{"GET /people/:id", "GET /a/b/c/*", "GET /"})
 	for line, want := range map[string][2]string{
-		"GET /people/123":   {"GET /people/{name}", "GET /people"},
+		"GET /people/123":   {"GET /people/{name}", "GET /people/:id"},
 		"GET /people/jo":    {"GET /people/{name}", Other},
 		"GET /users/export": {"GET /users/*", Other},
-		"GET /a/b/c/d":      {Other, "GET /a/b/c"},
+		"GET /a/b/c/d":      {Other, "GET /a/b/c/*"},
 		"GET /":             {"GET /", "GET /"},
-		"GET /100001":       {Other, "GET /"},
+		"GET /100001":       {Other, Other},
 	} {
 		s := send(m, mux, line)
 		if got := [2]string{onlyRoute(t, s.In(PreviousBinary)), onlyRoute(t, s.In(PreviousLeader))}; got != want {
 			t.Errorf("%s: %q, want %q", line, got, want)
 		}
 	}
-	m.Watch(PreviousBinary, Routes{})
+	m.Watch(PreviousBinary, nil)
 	if s := send(m, mux, "GET /"); s.In(PreviousBinary).Routes != nil {
 		t.Error("the view has not ended")
-	}
-}
-
-// 9f6fcb3c counted these as successes, so its baseline would make them look like a regression.
-func TestPrefixesCountByStatus(t *testing.T) {
-	for _, flush := range []bool{false, true} {
-		m := New()
-		m.Watch(PreviousBinary, Routes{Names: []string{"POST /pkg.Service/Get"}, Prefixes: true})
-		s := send(m, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			if flush {
-				w.(http.Flusher).Flush()
-			}
-			w.Header().Set("Grpc-Status", "13")
-		}), "POST /pkg.Service/Get")
-		own, old := s.Routes[onlyRoute(t, s)], s.In(PreviousBinary).Routes["POST /pkg.Service/Get"]
-		if own.Failed != 1 || own.Good != 0 || old.Failed != 0 || old.Good != 1 {
-			t.Errorf("own %+v, by prefixes %+v", own, old)
-		}
 	}
 }

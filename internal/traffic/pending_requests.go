@@ -33,16 +33,11 @@ func (m *Meter) begin(method, path string) pending {
 
 func (p *pending) age() time.Duration { return time.Since(p.meter.epoch) - p.began }
 
-// end counts the result r of a finished request on each of its routes. Routes from an older library version count
-// byStatus instead, the result judged only by the status code. pattern is the router's pattern, or "".
-func (p *pending) end(r, byStatus result, pattern string, latency time.Duration) {
+// end counts the result r of a finished request on each of its routes. pattern is the router's pattern, or "".
+func (p *pending) end(r result, pattern string, latency time.Duration) {
 	p.learn(r, pattern, false)
 	for _, route := range p.routes {
-		switch {
-		case route == nil:
-		case route.byStatus:
-			route.end(byStatus, latency)
-		default:
+		if route != nil {
 			route.end(r, latency)
 		}
 	}

@@ -159,11 +159,8 @@ func (c *call) result(age time.Duration) result {
 	}
 
 	// An RPC can miss its deadline before any message in two ways: the handler writes too late, or the client gives up.
-	if c.expired { // the handler has written too late
-		return expired
-	}
-	if clientLeft && c.timedOut() { // the client has given up
-		return c.resultOfTimedOutRPC()
+	if c.expired || (clientLeft && c.timedOut()) {
+		return failed
 	}
 
 	if byStatus == failed {
@@ -184,15 +181,6 @@ func (c *call) result(age time.Duration) result {
 		return byStatus // the stream has sent messages, and then the client's own timeout has ended it
 	}
 	return c.resultOfDelivered(byStatus)
-}
-
-// resultOfTimedOutRPC classifies an RPC whose client gave up at its deadline, before any message. An open stream gets
-// the separate result expired.
-func (c *call) resultOfTimedOutRPC() result {
-	if c.streams() {
-		return expired
-	}
-	return failed
 }
 
 // resultOfFailureStatus classifies a request whose status reports a failure. The server is not at fault if the client
@@ -232,7 +220,7 @@ func (c *call) resultAfterClientLeft(byStatus result) result {
 		return failed // the client did not even get the status
 	}
 	if c.neverSent() {
-		return undelivered
+		return failed
 	}
 	return byStatus
 }

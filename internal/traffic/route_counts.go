@@ -19,8 +19,6 @@ const (
 	rejected
 	unauthorized
 	failed
-	expired     // an RPC stream has reached its deadline before any message; a failure, except for Routes.MayExpire
-	undelivered // the body was never sent, or does not decode; a failure, except for Routes.IgnoreDelivery
 )
 
 func (r result) succeeded() bool { return r < rejected }
@@ -30,12 +28,9 @@ type route struct {
 	// These fill the first cache line. Most requests need no other.
 	begun, rejected, unauthorized, failed, slowest atomic.Int64
 
-	good      successes              // complete responses
-	pattern   atomic.Pointer[string] // the router's pattern; nil if derived from paths
-	seen      atomic.Uint32          // a bit for each kind of success
-	byStatus  bool                   // a route of library version 9f6fcb3c, which counts only by status
-	variable  bool                   // it matches more than one path
-	mayExpire bool                   // see Routes.MayExpire
+	good     successes              // complete responses
+	pattern  atomic.Pointer[string] // the router's pattern; nil if derived from paths
+	variable bool                   // it matches more than one path
 
 	streams           successes // streams that have begun
 	finished, aborted atomic.Int64
@@ -45,8 +40,7 @@ type route struct {
 	inspectAfter atomic.Int64 // successes in this second before the one to inspect; -1 once that has begun
 	inspected    atomic.Pointer[inspection]
 
-	checksLeft     atomic.Int32 // how many more responses get a codingCheck, because one has failed it
-	ignoreDelivery atomic.Bool  // see Routes.IgnoreDelivery
+	checksLeft atomic.Int32 // how many more responses get a codingCheck, because one has failed it
 
 	// Only the reader of the Meter uses these.
 	cohorts     []*cohort
@@ -124,37 +118,20 @@ func setBits(word *atomic.Uint32, bits uint32) {
 	}
 }
 
-// note counts a failed or rejected request. For a success it only records whether the response had a body, because the
-// caller counts successes itself.
+// note counts a failed or rejected request. The caller counts successes itself.
 func (r *route) note(res result) {
 	switch res {
 	case rejected:
 		r.rejected.Add(1)
 	case unauthorized:
 		r.unauthorized.Add(1)
-	case failed, expired, undelivered:
+	case failed:
 		r.failed.Add(1)
-	default:
-		setBits(&r.seen, 1<<res)
 	}
-}
-
-// excuses reports whether res is a failure that the older library version with this route counted as a success.
-func (r *route) excuses(res result) bool {
-	switch res {
-	case expired:
-		return r.mayExpire
-	case undelivered:
-		return r.ignoreDelivery.Load()
-	}
-	return false
 }
 
 // end counts a finished request and, if it succeeded, its latency.
 func (r *route) end(res result, latency time.Duration) {
-	if r.excuses(res) {
-		res = good
-	}
 	r.note(res)
 	if res.succeeded() {
 		r.addSuccess(&r.good, latency)
@@ -171,12 +148,9 @@ func (r *route) beginStream(latency time.Duration) *cohort {
 }
 
 // endStream counts a streaming response as finished or aborted, and subtracts it from c, the open streams that began in
-// the same second. Routes of an older library version judge only the status, and so count no aborts.
+// the same second.
 func (r *route) endStream(c *cohort, res result) {
 	c.open.Add(-1)
-	if r.byStatus || r.excuses(res) {
-		res = good
-	}
 	r.note(res)
 	if res.succeeded() {
 		r.finished.Add(1)
@@ -196,9 +170,6 @@ func (r *route) take() Counts {
 		n.Slowest = time.Duration(r.slowest.Swap(0))
 	}
 	n.Outline = r.takeOutline(n.Good)
-	seen := r.seen.Swap(0)
-	n.Content = seen&(1<<withContent) != 0
-	n.Empty = seen&(1<<empty) != 0
 	// begun is negative if a request was withdrawn after a Sample had reported it. Later requests make up for that.
 	n.Begun = max(0, r.begun.Load())
 	r.begun.Add(-n.Begun)
@@ -279,7 +250,7 @@ func (r *route) ageCohorts() (open int64, lasting bool) {
 // it has written, is not. Its client may never leave, so a stall makes the route withhold new streams, like an abort.
 func (r *route) discountStalled(c *cohort, open int64) int64 {
 	stalled := c.takeStalled()
-	if stalled <= 0 || r.excuses(undelivered) { // a route of an older library version excuses stalls
+	if stalled <= 0 {
 		return open
 	}
 	r.distrust = limits.LastingSeconds

@@ -10,10 +10,9 @@ import (
 // A table finds the route of a request from its method and path alone. That works before the router has run, and so
 // also for a request that hangs, that middleware refuses, or whose handler a release has lost. A table never changes.
 type table struct {
-	routes   map[string]*route
-	other    *route
-	methods  node
-	prefixes bool // see Routes.Prefixes
+	routes  map[string]*route
+	other   *route
+	methods node
 }
 
 // A node is a path segment in the tree of routes.
@@ -119,22 +118,11 @@ func (n *node) match(path string) (r *route) {
 
 // find returns the counters for a request's route, or the catch-all counters if no route matches. For work other than
 // HTTP, method is "" and path is the name of the route.
-func (t *table) find(method, path string) (r *route) {
-	switch {
-	case method == "":
-		r = t.routes[path]
-	case t.prefixes:
-		r = t.byPrefix(method, path)
-	default:
-		r = t.methods.word(KnownMethod(method)).match(path)
+func (t *table) find(method, path string) *route {
+	if method == "" {
+		return cmp.Or(t.routes[path], t.other)
 	}
-	return cmp.Or(r, t.other)
-}
-
-// byPrefix returns the route of a request under the naming of an older library version, or nil; see Routes.Prefixes.
-func (t *table) byPrefix(method, path string) *route {
-	var buf [maxName]byte
-	return t.routes[string(appendPrefix(buf[:0], method, path))]
+	return cmp.Or(t.methods.word(KnownMethod(method)).match(path), t.other)
 }
 
 // take returns and resets the request counts of all routes, by name. It omits idle routes.

@@ -132,15 +132,6 @@ func (c *call) timedOut() bool {
 	return grpcStatus(c.header) == "4" || c.pastDeadline(age)
 }
 
-// lateResult returns the result of an RPC whose response begins after its deadline. Both results are failures, but
-// Routes.MayExpire may excuse only a Connect stream, whose status older library versions did not see.
-func (c *call) lateResult() result {
-	if strings.HasPrefix(firstValue(c.header, "Content-Type"), connectStream) {
-		return expired
-	}
-	return failed
-}
-
 // grpcStatus returns the gRPC status in a header or trailer, or "".
 func grpcStatus(h http.Header) string {
 	if status := firstValue(h, "Grpc-Status"); status != "" {

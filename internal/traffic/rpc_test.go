@@ -40,13 +40,13 @@ func TestMethodIsNotCountedOnAnotherRoute(t *testing.T) {
 	}
 }
 
-func TestOlderBaselineStillMatchesLongNames(t *testing.T) {
+func TestIDOfAViewMatchesLongNames(t *testing.T) {
 	for line, name := range map[string]string{
 		"POST /shop.v1.OrderService/CreateCheckoutSession":                 "POST /shop.v1.OrderService/:id",
 		"POST /opentelemetry.proto.collector.trace.v1.TraceService/Export": "POST /:id/Export",
 	} {
 		m := New()
-		m.Watch(PreviousBinary, Routes{Names: []string{name}})
+		m.Watch(PreviousBinary, []string{name})
 		if got := onlyRoute(t, send(m, status(200), line).In(PreviousBinary)); got != name {
 			t.Errorf("%s is %q", line, got)
 		}
@@ -56,30 +56,28 @@ func TestOlderBaselineStillMatchesLongNames(t *testing.T) {
 func TestDeadlines(t *testing.T) {
 	for _, c := range []struct {
 		header, steps string // a wait takes 950 ms; a number is a gRPC status
-		fails, failed bool   // now, and for a route of Routes.MayExpire
+		fails         bool
 	}{
-		{"", "flush leave 4", true, false},
-		{"Grpc-Timeout=1S", "flush wait leave", true, false},
-		{"Grpc-Timeout=1000m", "flush wait leave 1", true, false},
-		{"Grpc-Timeout=900000u", "wait flush leave 13", true, true},
-		{"Grpc-Timeout=1H", "message flush wait 4", true, true},
-		{"Connect-Timeout-Ms=900", "connect wait message flush", true, false},
-		{"Connect-Timeout-Ms=900", "connect wait leave message flush", true, true},
-		{"Grpc-Timeout=900m", "wait leave", true, true},
+		{"", "flush leave 4", true},
+		{"Grpc-Timeout=1S", "flush wait leave", true},
+		{"Grpc-Timeout=1000m", "flush wait leave 1", true},
+		{"Grpc-Timeout=900000u", "wait flush leave 13", true},
+		{"Grpc-Timeout=1H", "message flush wait 4", true},
+		{"Connect-Timeout-Ms=900", "connect wait message flush", true},
+		{"Connect-Timeout-Ms=900", "connect wait leave message flush", true},
+		{"Grpc-Timeout=900m", "wait leave", true},
 
-		{"Grpc-Timeout=1S", "wait message flush 0", false, false},
-		{"Grpc-Timeout=1S", "message flush wait leave 4", false, false},
-		{"Grpc-Timeout=900m", "message flush wait 4", false, false},
-		{"Grpc-Timeout=99999999H", "flush wait leave 2", false, false},
-		{"Grpc-Timeout=S", "wait flush leave", false, false},
-		{"Grpc-Timeout=11", "wait flush leave", false, false},
-		{"", "flush wait leave 1", false, false},
+		{"Grpc-Timeout=1S", "wait message flush 0", false},
+		{"Grpc-Timeout=1S", "message flush wait leave 4", false},
+		{"Grpc-Timeout=900m", "message flush wait 4", false},
+		{"Grpc-Timeout=99999999H", "flush wait leave 2", false},
+		{"Grpc-Timeout=S", "wait flush leave", false},
+		{"Grpc-Timeout=11", "wait flush leave", false},
+		{"", "flush wait leave 1", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, leave := context.WithCancel(t.Context())
 			m, r := New(), request("POST", "/a.B/C").WithContext(ctx)
-			names := []string{"POST /a.B/C"}
-			m.Watch(PreviousBinary, Routes{Names: names, MayExpire: names})
 			key, value, _ := strings.Cut(c.header, "=")
 			r.Header.Set(key, value)
 			m.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -105,9 +103,6 @@ func TestDeadlines(t *testing.T) {
 			s := m.Take()
 			if got := s.Routes[onlyRoute(t, s)]; got.Ended() != 1 || (got.Failed == 1) != c.fails {
 				t.Errorf("%+v: %+v", c, got)
-			}
-			if got := s.In(PreviousBinary).Routes[names[0]]; got.Ended() != 1 || (got.Failed == 1) != c.failed {
-				t.Errorf("%+v, by an older baseline: %+v", c, got)
 			}
 		})
 	}

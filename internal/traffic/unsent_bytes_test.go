@@ -211,7 +211,6 @@ func openStream(t *testing.T, m *Meter) http.ResponseWriter {
 
 func TestStreamsThatSendNothingStopWorking(t *testing.T) {
 	m := New()
-	m.Watch(PreviousBinary, Routes{Names: []string{"GET /"}, IgnoreDelivery: true})
 
 	var w http.ResponseWriter
 	for second := range 3 * limits.LastingSeconds {
@@ -221,9 +220,6 @@ func TestStreamsThatSendNothingStopWorking(t *testing.T) {
 		s := m.Take()
 		if works := s.Routes["GET /"].Works(); works != (second < maxHeldSeconds) {
 			t.Fatalf("in second %d, the route has %+v", second, s.Routes["GET /"])
-		}
-		if !s.In(PreviousBinary).Routes["GET /"].Works() {
-			t.Fatalf("in second %d, the route of an older library version does not work", second)
 		}
 	}
 

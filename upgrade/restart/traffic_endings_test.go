@@ -23,8 +23,6 @@ func flush(w http.ResponseWriter) { w.(http.Flusher).Flush() }
 
 // TestCountsAgreeWithTheClient checks each case against what a real client gets.
 func TestCountsAgreeWithTheClient(t *testing.T) {
-	content, empty := oneGood, oneGood
-	content.Content, empty.Empty = true, true
 	declares := func(length string, parts ...string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", length)
@@ -45,17 +43,17 @@ func TestCountsAgreeWithTheClient(t *testing.T) {
 		timeout time.Duration
 		want    traffic.Counts
 	}{
-		"whole":                 {h: declares("4", "te", "xt"), timeout: time.Hour, want: content},
-		"empty":                 {h: declares("0"), want: empty},
+		"whole":                 {h: declares("4", "te", "xt"), timeout: time.Hour, want: oneGood},
+		"empty":                 {h: declares("0"), want: oneGood},
 		"shorter than declared": {h: declares("5", "text"), want: oneFailed},
 		"longer than declared":  {h: declares("3", "text"), want: oneFailed},
-		"long":                  {h: declares("8000", strings.Repeat("text", 2000)), want: content},
+		"long":                  {h: declares("8000", strings.Repeat("text", 2000)), want: oneGood},
 		"middleware that cancels its context": {h: func(w http.ResponseWriter, r *http.Request) {
 			ctx, cancel := context.WithCancel(r.Context())
 			defer cancel()
 			*r = *r.WithContext(ctx)
 			io.WriteString(w, "text")
-		}, want: content},
+		}, want: oneGood},
 		"not modified": {h: func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusNotModified)
 			io.WriteString(w, "text")
@@ -87,7 +85,7 @@ func TestCountsAgreeWithTheClient(t *testing.T) {
 		"a stream that ends": {h: func(w http.ResponseWriter, _ *http.Request) {
 			flush(w)
 			io.WriteString(w, "text")
-		}, want: content},
+		}, want: oneGood},
 		"a stream that is aborted": {h: func(w http.ResponseWriter, _ *http.Request) {
 			flush(w)
 			panic(http.ErrAbortHandler)

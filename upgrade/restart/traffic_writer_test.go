@@ -104,7 +104,6 @@ func (p *specimen) get() string {
 func (p *specimen) counted(t *testing.T, want traffic.Counts) {
 	t.Helper()
 	got := p.take()
-	got.Content, got.Empty = false, false
 	if p.meter != nil && got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}

@@ -84,7 +84,7 @@ func New(c Config) *Analyzer {
 	restored := c.Started.PutBackFrom != ""
 	if found && restored {
 		a.history = rule.Resume(base)
-		c.Meter.Track(base.Watched().Names)
+		c.Meter.Track(base.Watched())
 	}
 	return a
 }

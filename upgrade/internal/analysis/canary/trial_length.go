@@ -88,7 +88,7 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 
 	// A canary whose previous binary had traffic may get a longer trial.
 	if canary && c.hasTraffic {
-		if length := c.canaryTrialLength(run.Rules.MinHealthy); length > 0 {
+		if length := c.canaryTrialLength(); length > 0 {
 			return length, ""
 		}
 	}
@@ -118,15 +118,13 @@ func (c *comparison) waitForPreviousTraffic(began, now time.Time) (length time.D
 }
 
 // canaryTrialLength returns the length of the trial of a canary with traffic, or 0 if it is no longer than that of the
-// other members. minHealthy is from the rules of the run.
-func (c *comparison) canaryTrialLength(minHealthy time.Duration) time.Duration {
+// other members.
+func (c *comparison) canaryTrialLength() time.Duration {
 	if c.Automatic && c.Limit > 0 { // an automatic update gets the longest trial
 		return limits.MaxTrial
 	}
 
-	// A low MinHealthy shortens the trial, and leaves no Limit. A previous binary with an older library version leaves
-	// none whenever MinHealthy is set, so the run's rules have to confirm it.
-	shortened := c.Limit <= 0 && limits.ShortensTrials(minHealthy)
+	shortened := c.Limit <= 0 // a low MinHealthy shortens the trial, and leaves no Limit
 	if shortened || !c.judge.Served() {
 		return 0
 	}

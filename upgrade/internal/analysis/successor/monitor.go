@@ -119,7 +119,7 @@ func (m *Monitor) begin(run, chain string) {
 // end discards the trial of this binary as the leader, and stops counting traffic for it. The caller holds m.mu.
 func (m *Monitor) end() {
 	m.trial = nil
-	m.c.Meter.Watch(traffic.PreviousLeader, traffic.Routes{})
+	m.c.Meter.Watch(traffic.PreviousLeader, nil)
 }
 
 // editJournal applies edit to the journal, unless this member has begun another upgrade or rollback. It only logs

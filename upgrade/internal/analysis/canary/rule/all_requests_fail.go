@@ -1,8 +1,6 @@
 package rule
 
 import (
-	"strings"
-
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
@@ -32,7 +30,7 @@ func (j *Judge) rejectionsShowFault() bool {
 	for _, r := range j.routes {
 		if r.successes.rejecting() && !r.successes.unauthorized() {
 			rejecting++
-			anyFixed = anyFixed || j.isFixed(r)
+			anyFixed = anyFixed || r.isFixed()
 		}
 	}
 
@@ -42,12 +40,4 @@ func (j *Judge) rejectionsShowFault() bool {
 }
 
 // isFixed reports whether the path of r has no variable segment, so that its rejections cannot be due to unknown IDs.
-func (j *Judge) isFixed(r *route) bool {
-	if r.name == traffic.Other || traffic.HasVariable(r.name) {
-		return false
-	}
-
-	// In baselines of the older library version 9f6fcb3c, the prefix "/" covers all paths that begin with an ID.
-	isRootPrefix := j.base.prefixes && strings.HasSuffix(r.name, " /")
-	return !isRootPrefix
-}
+func (r *route) isFixed() bool { return r.name != traffic.Other && !traffic.HasVariable(r.name) }

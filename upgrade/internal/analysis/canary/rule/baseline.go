@@ -15,8 +15,6 @@ import (
 // A Baseline describes the traffic and resource use of a binary, with which the next one is compared. It is stored in
 // the journal, so fields may only be added.
 type Baseline struct {
-	// These two keys must differ from those of the older library version 9f6fcb3c, which would read the route names as
-	// path prefixes, and wait for their traffic.
 	Routes map[string]Profile `json:"endpoints,omitempty"`
 	Total  Profile            `json:"all"` // the sum of all usable routes
 
@@ -32,47 +30,40 @@ type Baseline struct {
 
 	Led bool `json:"led,omitempty"` // the member has just led its cluster, and that time is left out
 
-	// Revision says by which rules the responses were counted. The next binary must allow for those, or it would take a
-	// change of the rules for a regression.
+	// Revision says by which rules the responses were counted. It is 0 if none were. Library version 0.7.0 would count
+	// by more lenient rules without it.
 	Revision int `json:"revision,omitempty"`
 
 	Peak    Resources `json:"peak"`
 	Samples int       `json:"samples,omitempty"` // the number of samples behind Peak
 
-	prefixes bool // as in traffic.Routes
+	outdated bool // see Outdated
 }
 
-// asDelivered is the Revision from which a body that is never sent or does not decode is a failure, and no habit comes
-// from a guess at a cut. The older library versions up to 43dd3320 have revision 0.
-const asDelivered = 1
+// revision is the current value of Baseline.Revision.
+const revision = 1
 
-// Decode parses a Baseline from JSON, and reports whether data held one. It also accepts the format of the older
-// library version 9f6fcb3c, whose routes are path prefixes.
+// Decode parses a Baseline from JSON, and reports whether data held one. If its responses were counted by an earlier
+// revision of the rules, the result is empty and [Baseline.Outdated].
 func Decode(data []byte) (_ Baseline, found bool) {
 	var stored struct {
 		Baseline
-		Prefixes    map[string]Profile `json:"routes"`
-		PrefixTotal Profile            `json:"total"`
+		Prefixes map[string]Profile `json:"routes"` // the routes, as library version 0.4.0 stored them
 	}
 	if err := json.Unmarshal(data, &stored); err != nil {
 		return Baseline{}, false
 	}
-	if stored.Prefixes == nil {
-		return stored.Baseline, true
-	}
 
-	// Convert the older format, and estimate the fields that it lacks.
-	b := stored.Baseline
-	b.prefixes = true
-	b.Routes = stored.Prefixes
-	b.Total = stored.PrefixTotal
-	b.Silence = float32(b.Port.Slowest.Seconds())
-	for name, p := range b.Routes {
-		p.Recent = p.Good
-		b.Routes[name] = p
+	hasResponses := len(stored.Routes) > 0 || len(stored.Prefixes) > 0
+	if hasResponses && stored.Revision < revision {
+		return Baseline{outdated: true}, true
 	}
-	return b, true
+	return stored.Baseline, true
 }
+
+// Outdated reports whether b stands for a stored baseline by which nothing can be judged, because a change of the rules
+// would be taken for a regression.
+func (b Baseline) Outdated() bool { return b.outdated }
 
 // Encode returns b as JSON of at most limit bytes, which must suffice for a Baseline without routes. As far as needed,
 // it omits habits, then profiles, and then names, each time beginning with the least used route. A route that has only
@@ -81,7 +72,7 @@ func (b Baseline) Encode(limit int) []byte {
 	b.Routes = maps.Clone(b.Routes)
 
 	use := func(name string) float32 { return b.Routes[name].Recent + b.Routes[name].Open }
-	leastUsedFirst := b.Watched().Names
+	leastUsedFirst := b.Watched()
 	slices.SortStableFunc(leastUsedFirst, func(x, y string) int { return cmp.Compare(use(x), use(y)) })
 
 	omitHabits := func(name string) { b.Routes[name] = b.Routes[name].withoutHabits() }
@@ -114,27 +105,8 @@ func (b Baseline) WithoutHabits() Baseline {
 	return b
 }
 
-// Watched returns the routes by which traffic must be counted for a comparison with b.
-func (b Baseline) Watched() traffic.Routes {
-	watched := traffic.Routes{
-		Names:          slices.Sorted(maps.Keys(b.Routes)),
-		Prefixes:       b.prefixes,
-		IgnoreDelivery: b.Revision < asDelivered,
-	}
-
-	for _, name := range watched.Names {
-		profile := b.Routes[name]
-
-		// Requests have waited for over 100 ms, after or before the header.
-		waitedAfterHeader := profile.Open > profile.Recent/10
-		waitedBeforeHeader := profile.Slowest > time.Second/10
-		waited := waitedAfterHeader || waitedBeforeHeader
-		if waited && profile.fromOlderLibrary() {
-			watched.MayExpire = append(watched.MayExpire, name)
-		}
-	}
-	return watched
-}
+// Watched returns the sorted names of the routes by which traffic must be counted for a comparison with b.
+func (b Baseline) Watched() []string { return slices.Sorted(maps.Keys(b.Routes)) }
 
 // WithoutStart returns b without the warm-up times and connection checks, which apply only to a newly started process.
 // It is used to judge a newly elected leader, which is already running.

@@ -22,6 +22,7 @@ type History struct {
 func Resume(b Baseline) History {
 	b.Routes = maps.Clone(b.Routes)
 	b.Led = false
+	b.outdated = false
 	return History{b: b, warmed: true}
 }
 
@@ -36,7 +37,7 @@ func (h *History) Baseline() Baseline {
 // usable routes, which are those that mostly succeed. merged lists the routes that Add has merged or removed, for
 // traffic.Meter.Merge.
 func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merged map[string]string) {
-	h.b.Revision = asDelivered
+	h.b.Revision = revision
 	if ready {
 		h.age++
 		h.addConnections(s)

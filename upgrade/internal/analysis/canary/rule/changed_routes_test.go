@@ -2,7 +2,6 @@ package rule
 
 import (
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"time"
 
@@ -136,23 +135,13 @@ func TestRouteThatIsEitherQuickOrSlow(t *testing.T) {
 		}
 		return miss(second)
 	}
-	stored := string(toJSON(baselineOf(cache, 600)))
+	base, _ := Decode(toJSON(baselineOf(cache, 600)))
 
-	tests := []struct{ name, stored string }{
-		{name: "current baseline", stored: stored},
-		{name: "older baseline without the spread", stored: strings.ReplaceAll(stored, "log_squares", "unknown")},
+	if got, at := firstAlarm(New(base), cache, 600); at > 0 {
+		t.Errorf("the same latencies: finding = %+v, want no alarm", got)
 	}
-	for _, tc := range tests {
-		t.Run(tc.name, func(t *testing.T) {
-			base, _ := Decode([]byte(tc.stored))
-
-			if got, at := firstAlarm(New(base), cache, 600); at > 0 {
-				t.Errorf("the same latencies: finding = %+v, want no alarm", got)
-			}
-			if got, at := firstAlarm(New(base), every(5, good(1, 30*time.Second)), 60); at == 0 {
-				t.Errorf("a latency of 30 s: finding = %+v, want an alarm", got)
-			}
-		})
+	if got, at := firstAlarm(New(base), every(5, good(1, 30*time.Second)), 60); at == 0 {
+		t.Errorf("a latency of 30 s: finding = %+v, want an alarm", got)
 	}
 }
 

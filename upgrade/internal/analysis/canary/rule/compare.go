@@ -60,7 +60,7 @@ func New(b Baseline) *Judge {
 			name:   name,
 			old:    old,
 			pace:   b.pace(old),
-			habits: newHabitCheck(old, b.Revision),
+			habits: newHabitCheck(old),
 		})
 		allSuccesses += old.Recent
 		allStreams += old.Open

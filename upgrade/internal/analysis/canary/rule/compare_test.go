@@ -823,7 +823,7 @@ func TestFindingNamesTheWorstRoute(t *testing.T) {
 // The next binary reads the baseline from the journal, so these keys must stay.
 func TestBaselineFormat(t *testing.T) {
 	const stored = `{"endpoints":{"GET /":{"seconds":1,"barren":2,"ended":3,"good":4,"failed":5,"log_latency":-6.5,` +
-		`"log_squares":8,"slowest":7,"dry":8,"idle":9,"recent":1,"open":5,"streams":6,"content":2,"empty":3,` +
+		`"log_squares":8,"slowest":7,"dry":8,"idle":9,"recent":1,"open":5,"streams":6,` +
 		`"habits":"AAABAg==","warm_up":4,"pattern":true}},` +
 		`"all":{"seconds":1},"tls":{"seconds":2},"port":{"seconds":3},"served":3,"silence":7,"warm_up":4,"led":true,` +
 		`"revision":1,"peak":{"heap_mib":1,"goroutines":2,"descriptors":3,"cpu":4,"rate":5},"samples":6}`
@@ -837,41 +837,43 @@ func TestBaselineFormat(t *testing.T) {
 	if string(again) != stored {
 		t.Errorf("encoded again:\n%s\nwant:\n%s", again, stored)
 	}
-	if base.Watched().Prefixes {
-		t.Error("the routes are taken for path prefixes, want whole routes")
-	}
 }
 
-// The routes of that library version are path prefixes, and have other keys.
-func TestBaselineOf9f6fcb3c(t *testing.T) {
-	const route = `{"seconds":50,"ended":500,"good":500,"log_latency":-2300,"slowest":7}`
-	const stored = `{"routes":{"GET /users":` + route + `,"POST /users":` + route + `},"total":` + route +
-		`,"tls":{"seconds":50,"good":50},"port":{"seconds":80,"good":50,"slowest":30000000000},"peak":{}}`
-
-	base, _ := Decode([]byte(stored))
-
-	if watched := base.Watched(); !watched.Prefixes || len(watched.Names) != 2 {
-		t.Errorf("Watched() = %+v, want two prefixes", watched)
-	}
-	if !base.HasTraffic() {
-		t.Error("HasTraffic() = false, want true")
-	}
-	if got := base.longestSilence(); got != 30 {
-		t.Errorf("longestSilence() = %d, want 30", got)
-	}
+// A baseline whose responses were counted by earlier rules opens, and nothing is judged by it.
+func TestStoredBaselinesOfEarlierRevisions(t *testing.T) {
+	const route = `{"seconds":50,"ended":500,"good":500,"log_latency":-2300,"slowest":7,"recent":500,"content":50}`
+	const rest = `,"tls":{"seconds":50,"good":50},"port":{"seconds":80,"good":50,"slowest":30000000000},"peak":{}}`
+	const byRoutes = `{"endpoints":{"GET /users":` + route + `,"POST /users":` + route + `},"all":` + route
+	const byPrefixes = `{"routes":{"GET /users":` + route + `,"POST /users":` + route + `},"total":` + route
 
 	tests := map[string]struct {
-		post traffic.Counts
-		want Verdict
+		stored       string
+		wantOutdated bool
+		want         Verdict
 	}{
-		"a route fails":    {post: traffic.Counts{Begun: 5, Failed: 5}, want: Failed},
-		"a route rejects":  {post: traffic.Counts{Begun: 5, Rejected: 5}, want: Degraded},
-		"a route is empty": {post: traffic.Counts{Begun: 5, Good: 5, Empty: true, LogLatency: -23}, want: Fine},
+		"0.4.0":           {stored: byPrefixes + rest, wantOutdated: true, want: Fine},
+		"0.5.0 and 0.6.0": {stored: byRoutes + rest, wantOutdated: true, want: Fine},
+		"0.7.0":           {stored: byRoutes + `,"revision":1` + rest, wantOutdated: false, want: Failed},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
-			got := lastFinding(New(base), steady(routes{"GET /users": good(5, 0), "POST /users": tc.post}), 20)
-			wantVerdict(t, got, tc.want)
+			base, found := Decode([]byte(tc.stored))
+			if !found || base.Outdated() != tc.wantOutdated || base.HasTraffic() == tc.wantOutdated {
+				t.Fatalf("Decode() = %+v, %v, want outdated = %v", base, found, tc.wantOutdated)
+			}
+
+			failing := routes{"GET /users": good(5, 0), "POST /users": {Begun: 5, Failed: 5}}
+			wantVerdict(t, lastFinding(New(base), steady(failing), 20), tc.want)
 		})
+	}
+}
+
+// A leader of library version 0.7.0 stores only the results of its log entries, and no revision.
+func TestStoredBaselineOfALeader(t *testing.T) {
+	base, _ := Decode([]byte(`{"all":{"seconds":0},"tls":{"seconds":0},"port":{"seconds":0},` +
+		`"entries":{"seconds":50,"ended":500,"good":500},"led":true,"peak":{}}`))
+
+	if base.Outdated() || !base.Led || !base.Entries.usable() {
+		t.Errorf("Decode() = %+v, want the entries of a leader", base)
 	}
 }

@@ -84,7 +84,7 @@ func (d document) baselineOutline() *traffic.Outline { return d.outline(traffic.
 // comparedOutline returns what a binary keeps of d for a comparison. pause is as in outline.
 func (d document) comparedOutline(pause int) *traffic.Outline {
 	meter := traffic.New()
-	meter.Watch(traffic.PreviousBinary, traffic.Routes{Names: []string{"GET /"}})
+	meter.Watch(traffic.PreviousBinary, []string{"GET /"})
 	return d.outline(meter, pause)
 }
 
@@ -113,7 +113,7 @@ func lossBetween(before, after *traffic.Outline) string {
 		old.add(traffic.Counts{Begun: 1, Good: 1, Outline: before})
 	}
 
-	check := newHabitCheck(old, asDelivered)
+	check := newHabitCheck(old)
 	check.add(1, traffic.Counts{Outline: after}, false)
 	return check.loss
 }
@@ -224,27 +224,15 @@ func cutInside(n int, value string) string {
 	return start + strings.Repeat("x", n-len(start)-len(key)-2) + key + value + `}`
 }
 
-// That library version guessed that the key at its cut had a value, and so stored the same habits for null as for true.
-func TestGuessInBaselineOf43dd3320(t *testing.T) {
+func TestValueAtTheCutOfABaseline(t *testing.T) {
 	inGzip := func(body string) reply { return encoded("gzip", body) }
-	tests := map[string]struct {
-		send     func(body string) reply
-		revision int
-		want     Verdict
-	}{
-		"that version":            {send: asJSON, revision: 0, want: Fine},
-		"that version, with gzip": {send: inGzip, revision: 0, want: Fine},
-		"a later one":             {send: asJSON, revision: asDelivered, want: Degraded},
-		"a later one, with gzip":  {send: inGzip, revision: asDelivered, want: Degraded},
-	}
-	for name, tc := range tests {
+	for name, send := range map[string]func(body string) reply{"plain": asJSON, "gzip": inGzip} {
 		t.Run(name, func(t *testing.T) {
-			base := baselineOfReplies(tc.send(cutInside(baselineCut, "true")), 100)
-			base.Revision = tc.revision
+			base := baselineOfReplies(send(cutInside(baselineCut, "true")), 100)
 
-			got, _ := judgeReplies(toJSON(base), tc.send(cutInside(baselineCut, "null")))
+			got, _ := judgeReplies(toJSON(base), send(cutInside(baselineCut, "null")))
 
-			wantVerdict(t, got, tc.want)
+			wantVerdict(t, got, Degraded)
 		})
 	}
 }

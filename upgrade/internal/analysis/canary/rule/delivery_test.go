@@ -16,17 +16,12 @@ func unclosedGzip(w http.ResponseWriter, _ int) {
 func TestBodiesThatDoNotDecode(t *testing.T) {
 	usual := encoded("gzip", `{"id":1}`)
 
-	// Library version 43dd3320 counted a broken body like any other.
-	released := baselineOfReplies(encoded("br", ""), 100)
-	released.Revision = 0
-
 	tests := map[string]struct {
 		base Baseline
 		want Verdict
 	}{
-		"after good ones":        {base: baselineOfReplies(usual, 100), want: Failed},
-		"as before":              {base: baselineOfReplies(unclosedGzip, 100), want: Fine},
-		"after an older library": {base: released, want: Fine},
+		"after good ones": {base: baselineOfReplies(usual, 100), want: Failed},
+		"as before":       {base: baselineOfReplies(unclosedGzip, 100), want: Fine},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {

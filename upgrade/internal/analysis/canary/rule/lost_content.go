@@ -103,8 +103,7 @@ func (h *Habits) UnmarshalText(text []byte) error {
 
 // A habitCheck tracks which habits of one route the new binary has shown.
 type habitCheck struct {
-	shown     map[traffic.Trait]bool // has an entry for each habit
-	byContent bool                   // the only habit is the body, as Profile.Content counts it
+	shown map[traffic.Trait]bool // has an entry for each habit
 
 	// How many responses were inspected, and how many of those may have had more keys or values than could be seen, or
 	// another media type.
@@ -113,30 +112,18 @@ type habitCheck struct {
 	cutIn      map[traffic.Trait]int // for each key that is a habit, the responses that were cut in its value
 	emptyLists map[traffic.Trait]int // likewise, those in which its value was []
 
-	// guessed means that the baseline has a value for the key at its own cut, whether or not that key had one.
-	guessed bool
-
 	loss                   string // the result of describeLoss
 	oneEmptyList           bool   // the result of lostOnlyOneList
 	responses, first, last int    // the evidence for it, and its first and last second
 }
 
-// newHabitCheck returns the check for the habits of old, which is a route of a baseline with that revision.
-func newHabitCheck(old Profile, revision int) habitCheck {
+// newHabitCheck returns the check for the habits of old, which is a route of a baseline.
+func newHabitCheck(old Profile) habitCheck {
 	h := habitCheck{
 		shown:      map[traffic.Trait]bool{},
 		cutIn:      map[traffic.Trait]int{},
 		emptyLists: map[traffic.Trait]int{},
-		guessed:    revision < asDelivered,
 	}
-
-	// Older library versions recorded only the habit of the body, in Content and Empty.
-	bodyPoints := old.Content - limits.AbsencePenalty*old.Empty
-	if old.Habits.responses == 0 && bodyPoints >= limits.HabitPoints {
-		h.shown[traffic.HasBody] = false
-		h.byContent = true
-	}
-
 	for _, habit := range old.Habits.list() {
 		h.shown[habit] = false
 	}
@@ -147,15 +134,8 @@ func newHabitCheck(old Profile, revision int) habitCheck {
 // the previous binary's responses usually had. While the application is starting, a response can show a habit, but the
 // evidence that one is lost does not accumulate.
 func (h *habitCheck) add(now int, c traffic.Counts, starting bool) {
-	// h.byContent means that the baseline is from an older library version, and that its only habit is to have a body.
-	if h.byContent && c.Content {
-		*h = newHabitCheck(Profile{}, asDelivered) // that habit has been shown, so continue with a check of no habits
-	}
 	if c.Outline == nil {
 		return // no response was inspected in this second
-	}
-	if h.byContent && !c.Empty {
-		return // with such a baseline, only an empty response is evidence
 	}
 	h.count(c.Outline)
 	h.countEvidenceOfLoss(now, starting)
@@ -186,12 +166,8 @@ func (h *habitCheck) count(o *traffic.Outline) {
 	h.countEmptyLists(o)
 
 	// Only the start of a long response is inspected. If it was cut in the value of a key, that value is hidden.
-	h.countCut(o.CutKey)
-
-	// A baseline would have cut this response in the value of BaselineCutKey. An older library version only guessed
-	// such a value, so against its baseline that value counts as hidden too.
-	if h.guessed && o.BaselineCutKey != o.CutKey {
-		h.countCut(o.BaselineCutKey)
+	if o.CutKey != traffic.WholeBody && h.isHabit(o.CutKey) {
+		h.cutIn[o.CutKey]++
 	}
 
 	h.inspected++
@@ -203,13 +179,6 @@ func (h *habitCheck) count(o *traffic.Outline) {
 	}
 	if o.HidesType {
 		h.hidType++
-	}
-}
-
-// countCut notes that a response was cut in the value of key, if that key is a habit.
-func (h *habitCheck) countCut(key traffic.Trait) {
-	if key != traffic.WholeBody && h.isHabit(key) {
-		h.cutIn[key]++
 	}
 }
 

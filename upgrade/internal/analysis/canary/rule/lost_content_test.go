@@ -359,32 +359,6 @@ func TestLateKeyNeedsItsOwnEvidence(t *testing.T) {
 	wantVerdict(t, got, Doubt)
 }
 
-// That library version recorded only whether responses had a body.
-func TestBaselineOfF7a15277(t *testing.T) {
-	const route = `{"seconds":50,"ended":50,"good":50,"log_latency":-230,"slowest":7,"recent":50,` +
-		`"content":48,"empty":2}`
-	stored := []byte(`{"endpoints":{"GET /books":` + route + `},"all":` + route + `}`)
-
-	t.Run("empty bodies are found", func(t *testing.T) {
-		got, _ := judgeReplies(stored, asJSON(""))
-		wantText(t, got, "empty bodies")
-	})
-
-	t.Run("a stream without a message is no empty response", func(t *testing.T) {
-		base, _ := Decode(stored)
-		stream := inspected(good(1, 0), &withoutBody)
-
-		got := lastFinding(New(base), steady(routes{"GET /books": stream}), 60)
-
-		wantVerdict(t, got, Fine)
-	})
-
-	t.Run("an empty message counts as content", func(t *testing.T) {
-		got, _ := judgeReplies(stored, typed("application/grpc", "\x00\x00\x00\x00\x00"))
-		wantVerdict(t, got, Fine)
-	})
-}
-
 func TestEncodeKeepsTheBusiestRoutes(t *testing.T) {
 	const limit = 48 << 10
 	manyTraits := new(traffic.Outline)
@@ -458,21 +432,5 @@ func TestEncodeKeepsTheBusiestRoutes(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// Requests may expire on the routes on which they waited under that library version, which wrote no log_squares.
-func TestWaitingStreamsOfF7a15277(t *testing.T) {
-	base, _ := Decode([]byte(`{"endpoints":{
-		"watch":   {"recent":50,"open":50},
-		"unary":   {"recent":50,"open":1},
-		"late":    {"slowest":2000000000},
-		"current": {"recent":50,"open":50,"log_squares":1}
-	}}`))
-
-	got := strings.Join(base.Watched().MayExpire, " ")
-
-	if want := "late watch"; got != want {
-		t.Errorf("MayExpire = %q, want %q", got, want)
 	}
 }

@@ -31,11 +31,6 @@ type Profile struct {
 
 	Streams int64 `json:"streams,omitempty"` // streams that are open now
 
-	// Seconds in which a successful response had a body, and seconds in which all were empty. Older library versions
-	// write and read these instead of Habits.
-	Content float32 `json:"content,omitempty"`
-	Empty   float32 `json:"empty,omitempty"`
-
 	Habits Habits `json:"habits,omitzero"`
 
 	WarmUp  int  `json:"warm_up,omitempty"` // seconds from readiness to its first success, if it failed before
@@ -70,8 +65,6 @@ func (p *Profile) add(c traffic.Counts) {
 		p.Habits = p.Habits.with(c.Outline)
 	}
 
-	p.addContentForOlderLibrary(c)
-
 	if c.Works() {
 		p.Streak = 0
 	} else {
@@ -89,18 +82,6 @@ func (p *Profile) addEndedRequests(c traffic.Counts) {
 	p.LogSquares = p.LogSquares*decay + float32(c.LogLatency*c.LogLatency)/float32(max(1, c.Good))
 }
 
-// addContentForOlderLibrary counts whether the responses in c had a body. Older library versions read these sums
-// instead of Habits.
-func (p *Profile) addContentForOlderLibrary(c traffic.Counts) {
-	if c.Content {
-		p.Content = p.Content*decay + 1
-		p.Empty *= decay
-	} else if c.Empty {
-		p.Content *= decay
-		p.Empty = p.Empty*decay + 1
-	}
-}
-
 // merged returns the combined profile of two routes. seconds is the active time of all routes. The habits are learned
 // anew.
 func (p Profile) merged(q Profile, seconds float32) Profile {
@@ -113,8 +94,6 @@ func (p Profile) merged(q Profile, seconds float32) Profile {
 	return Profile{
 		Seconds:       (p.Seconds + q.Seconds) * scale,
 		FailedSeconds: (p.FailedSeconds + q.FailedSeconds) * scale,
-		Content:       (p.Content + q.Content) * scale,
-		Empty:         (p.Empty + q.Empty) * scale,
 
 		Ended:      p.Ended + q.Ended,
 		Good:       p.Good + q.Good,
@@ -135,13 +114,8 @@ func (p Profile) merged(q Profile, seconds float32) Profile {
 // withoutHabits returns p without anything by which the content of responses is judged.
 func (p Profile) withoutHabits() Profile {
 	p.Habits = Habits{}
-	p.Content = 0
-	p.Empty = 0
 	return p
 }
-
-// fromOlderLibrary reports whether library version f7a15277 or an older one has recorded p.
-func (p Profile) fromOlderLibrary() bool { return p.LogSquares == 0 }
 
 // usable reports whether the route has succeeded in most of its active seconds. Only such routes are judged.
 func (p Profile) usable() bool { return p.Good > 0 && p.FailedSeconds < p.Seconds/2 }
@@ -172,10 +146,6 @@ func (p Profile) failureChance() float64 {
 // responses are either quick or slow, as with a cache or a long poll.
 func (p Profile) latency() (mean, high time.Duration) {
 	meanLog := float64(p.LogLatency / p.Good)
-	if p.fromOlderLibrary() { // it has not recorded the spread
-		return traffic.Exp(meanLog), p.Slowest + p.Slowest/4
-	}
-
 	deviation := math.Sqrt(max(0, float64(p.LogSquares/p.Good)-meanLog*meanLog))
 	return traffic.Exp(meanLog), traffic.Exp(meanLog + limits.LatencyDeviations*deviation)
 }

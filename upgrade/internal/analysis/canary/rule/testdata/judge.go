@@ -1,5 +1,5 @@
 // Command judge records a baseline and prints it. Given a baseline as its argument, it prints the verdicts on a good
-// release, on one that sends empty bodies, and on one that fails. It builds with every library version since f7a15277.
+// release, on one that sends empty bodies, and on one that fails. It builds with every supported library version.
 package main
 
 import (
