@@ -23,21 +23,17 @@ func (s *session) brief() bool {
 	return s.size.Load() > situation.MaxListed && !s.json && !flagBool(s.cmd, "all") && flagText(s.cmd, "member") == ""
 }
 
-// A sizedClient records the number of members in each response in its session. It also warns if the server is too old
-// to store audit notes.
+// A sizedClient records the number of members in each response in its session.
 type sizedClient struct {
 	client
 	s *session
 }
 
 // Status returns the server's status, and records the cluster's size, which decides whether output is abridged. It
-// warns if the server is too old to store --reason, and begins the liveness check.
+// also begins the liveness check.
 func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
 	status, err := c.currentStatus(ctx)
 	c.recordSize(len(status.Members))
-	if err == nil {
-		c.s.warnNoteLost(&status)
-	}
 	if err == nil && c.s.liveness != nil {
 		c.s.liveness.begin(&status)
 	}

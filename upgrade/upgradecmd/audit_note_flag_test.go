@@ -8,9 +8,6 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// current is a server that keeps notes, and takes archives of up to 50 MB.
-func current(s *script) { s.Begin.Status["max_archive"] = 50_000_000 }
-
 // flat collapses all whitespace in text to single spaces.
 func flat(text string) string { return strings.Join(strings.Fields(text), " ") }
 
@@ -21,14 +18,10 @@ func TestReasonIsSent(t *testing.T) {
 		{"cluster-retry", "retry --watch=false", "retry"}, {"cluster-finished", "rollback --yes --watch=false", "rollback"},
 		{"cluster-working", "cancel --yes", "unstage"}, {"cluster-working", "unstage --yes", "unstage"},
 	} {
-		s := setup{script: c.script, change: current, env: map[string]string{"SUDO_USER": "jane"},
+		s := setup{script: c.script, env: map[string]string{"SUDO_USER": "jane"},
 			args: append(strings.Fields("upgrade "+c.args), "--reason", "ticket 7")}
 		if r := run(t, s); r.code != CodeOK || !slices.Contains(r.server.notes, c.verb+" jane ticket%207") || r.err.String() != "" {
 			t.Errorf("the server got %q\n%s", r.server.notes, r.text())
-		}
-		s.change = nil
-		if r := run(t, s); r.code != CodeOK || strings.Count(flat(r.err.String()), "--reason has no effect: m1 runs an earlier version") != 1 {
-			t.Errorf("a server that drops the reason:\n%s", r.text())
 		}
 	}
 }

@@ -98,6 +98,7 @@ func refuseForget(s *script) {
 func rollbackInProgress(s *script) { s.AtOnce = nil }
 
 func refuseRollback(s *script) {
+	setRollbackTarget(s, "", nil, nil)
 	s.Refuse = map[string]httpapi.Error{"rollback": {Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409, Member: "m3",
 		Messages: []string{"there is nothing to roll back to on m3"}, Reason: "NoPrevious", Remedy: "build the older code as a newer release, and install that"}}
 }
@@ -180,7 +181,7 @@ func olderRelease(s *script) {
 	for i := range s.Check.Checks {
 		if c := &s.Check.Checks[i]; c.Result == upgrade.Fail && c.Severity == upgrade.Blocker {
 			*c = upgrade.Check{ID: "archive-counter", Member: c.Member, Severity: upgrade.Blocker, Result: upgrade.Fail,
-				Title: "This server rejects the archive.", Seen: "its counter is 1; releases with a counter below 2 are no longer accepted here (RolledBack)",
+				Reason: "RolledBack", Title: "This server rejects the archive.", Seen: "its counter is 1; releases with a counter below 2 are no longer accepted here (RolledBack)",
 				Fix: upgrade.Fix{Text: "use a newer release", Where: c.Member}}
 		}
 	}

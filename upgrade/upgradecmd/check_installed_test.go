@@ -1,13 +1,12 @@
 package upgradecmd
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// The fake server ignores the request to check a restart, as older versions do. Its warning shows that it was asked.
+// The fake server refuses upgrades, and passes the check of a restart. So the exit code shows what it was asked.
 func TestCheckAsksAboutRestart(t *testing.T) {
 	makeArchive(t)
 	tests := []struct {
@@ -28,8 +27,12 @@ func TestCheckAsksAboutRestart(t *testing.T) {
 			s.Begin.Members["m1"]["packaged"] = tc.packaged
 		}
 		r := run(t, setup{script: tc.script, single: true, change: disable, args: upgradeWords(tc.line)})
-		if text := r.text(); r.code != CodeRefused || strings.Contains(text, "can only check upgrades") != tc.asks {
-			t.Errorf("%+v:\n%s", tc, text)
+		want := CodeRefused
+		if tc.asks {
+			want = CodeOK
+		}
+		if r.code != want {
+			t.Errorf("%+v:\n%s", tc, r.text())
 		}
 	}
 }

@@ -15,12 +15,10 @@ import (
 // It does so only if to is in ByName, the retained versions other than the default target. Otherwise it returns s
 // unchanged.
 func withNamedTarget(s api.Status, to string) api.Status {
-	if s.Rollback == nil || !slices.Contains(s.Rollback.ByName, to) {
+	if !slices.Contains(s.Rollback.ByName, to) {
 		return s
 	}
-	s.Rollback = &api.StatusRollback{
-		To: to, ByName: []string{to}, Unhealthy: s.Rollback.Unhealthy, Unobserved: s.Rollback.Unobserved,
-	}
+	s.Rollback = &api.StatusRollback{To: to, ByName: []string{to}, Unhealthy: s.Rollback.Unhealthy}
 	for _, m := range s.Members {
 		if m.Version != to { // the server checks whether each has the binary
 			s.Rollback.Members = append(s.Rollback.Members, m.ID)
@@ -32,10 +30,10 @@ func withNamedTarget(s api.Status, to string) api.Status {
 // furtherLines returns a hint with the command that rolls back to the version that is still available, or nil if there
 // is none. It is printed when a rollback command changed nothing because the last upgrade was already undone.
 func furtherLines(v term.View, s *api.Status) []string {
-	if !situation.Allows(s, "rollback") || s.Rollback == nil {
+	if !situation.Allows(s, "rollback") {
 		return nil
 	}
-	return []string{"To roll back to " + term.Clean(s.Rollback.To) + ":  " + v.Hint(situation.RollbackCommand(s)...)}
+	return []string{"To roll back to " + term.Clean(situation.Target(s)) + ":  " + v.Hint(situation.RollbackCommand(s)...)}
 }
 
 // nothingToAsk reports whether the rollback command would change nothing, and so needs no confirmation: the requested
@@ -69,9 +67,6 @@ func (s *session) repeatsFinishedRollback(before *api.Status) bool {
 	if situation.Further(before) {
 		return s.runOptions.To == "" || s.runOptions.To == run.To
 	}
-	if before.Rollback == nil { // older library versions do not report who would roll back
-		return true
-	}
 
 	// Nothing changes if no member would roll back, and at least one runs the restored version.
 	noMemberWouldMove := len(before.Rollback.Members) == 0
@@ -81,7 +76,7 @@ func (s *session) repeatsFinishedRollback(before *api.Status) bool {
 // nowFindsNothing reports whether --now is set, and the upgrade in before is undone already. The flag is about that
 // upgrade alone, and does not go further back.
 func (s *session) nowFindsNothing(before *api.Status) bool {
-	if !s.runOptions.Now || before.Rollback == nil {
+	if !s.runOptions.Now {
 		return false
 	}
 	// A fleet may have lost a later upgrade.
@@ -96,8 +91,7 @@ func (s *session) nowFindsNothing(before *api.Status) bool {
 	return undone && targetRuns
 }
 
-// checkTarget returns a refusal if --to differs from the server's rollback target. It runs before the prompt, and also
-// covers older library versions, which do not know that option.
+// checkTarget returns a refusal if --to differs from the server's rollback target. It runs before the prompt.
 func (s *session) checkTarget(before *api.Status) error {
 	wanted := s.runOptions.To
 	target := situation.Target(before)
@@ -105,35 +99,20 @@ func (s *session) checkTarget(before *api.Status) error {
 		return nil
 	}
 
-	olderLibrary := before.Rollback == nil // such a server would ignore --to, so this command has to refuse
-	if !olderLibrary && (target == "" || s.nothingToAsk(before)) {
+	if target == "" || s.nothingToAsk(before) {
 		return nil // there is no target to conflict with, or the command would change nothing
-	}
-	return s.refuseOtherTarget(target, wanted)
-}
-
-// refuseOtherTarget returns the refusal for a rollback to wanted, when the server's rollback target is another version.
-// target is "" if the server does not report it.
-func (s *session) refuseOtherTarget(target, wanted string) error {
-	message := "a rollback goes to " + term.Clean(target) + ", not to " + term.Clean(wanted)
-	if target == "" {
-		message = "the server does not report its rollback target"
 	}
 	return &api.Refusal{
 		Kind:    api.Conflict,
 		Reason:  reasons.OtherTarget,
-		Message: message,
+		Message: "a rollback goes to " + term.Clean(target) + ", not to " + term.Clean(wanted),
 		Remedy:  "check the status:  " + s.tree.hint(s.cmd, "status"),
 	}
 }
 
 // requireNamedTarget refuses a rollback without --to if its only target may be a release that was itself rolled back.
-// This keeps an operator from reinstalling a faulty release by accident. targets may be nil.
+// This keeps an operator from reinstalling a faulty release by accident.
 func (s *session) requireNamedTarget(targets *api.StatusRollback) error {
-	if targets == nil {
-		return nil
-	}
-
 	// Forward means that the default target is newer than the running version.
 	if targets.Forward && s.runOptions.To == "" {
 		refusal := &api.Refusal{
@@ -169,9 +148,6 @@ func (s *session) requireNamedTarget(targets *api.StatusRollback) error {
 // to confirm in vain.
 func (s *session) foreseenRefusal(before *api.Status) error {
 	target := before.Rollback
-	if target == nil { // older library versions do not report it
-		return nil
-	}
 	refuse := func(reason, message string) error {
 		refusal := &api.Refusal{Kind: api.NotReady, Reason: reason}
 		refusal.Message = message

@@ -47,7 +47,9 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		s.Begin.Status["status"], s.Begin.Run["started_at"] = "staged", nil
 	}
 	removed := func(s *script) { isGone(s); m2Drifts(s) }
-	leftOut := func(s *script) { // as an older server reports it
+	leftOut := func(s *script) {
+		setRollbackTarget(s, "", nil, nil)
+		s.Begin.Members["m3"]["expected_version"] = "4.12.0"
 		s.Begin.Status["actions"] = []any{"commit", "unstage"}
 		s.Begin.Run["kind"], s.Begin.Run["forgotten"] = "rollback", []any{"m3"}
 		s.Begin.Members["m3"]["version"], s.Begin.Members["m3"]["previous"] = "4.12.1", nil
@@ -87,7 +89,6 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		{"drift in a pipe", "status --exit-code", m2Drifts, false, CodeDrift, "expected_version=4.12.0", ""},
 		{"drift after unstage", "status --exit-code", removed, false, CodeDrift, "warning " + drift, ""},
 		{"the same on a terminal", "status --exit-code", removed, true, CodeDrift, "! " + drift, ""},
-		{"drift at an earlier server", "status --exit-code", m2Back, false, CodeDrift, drift, ""},
 		{"a watch says how the run ended", "status --watch", m2Drifts, false, CodeOK, "m2 runs 4.11.2", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -101,6 +101,12 @@ func (s *session) begin(ctx context.Context, args []string, usage string) (clien
 		return c, before, err
 	}
 
+	if s.startsWork(&before) {
+		if err := refuseOldServer(&before); err != nil {
+			return c, before, err
+		}
+	}
+
 	switch s.cmd.Name() {
 	case "start", "retry", "latest", "unstage": // an upload waits in openUpload, once its archive is read
 		before, err = s.awaitRestart(ctx, c, before)

@@ -96,6 +96,9 @@ func (s *session) setPolicy(ctx context.Context, c client, mode string) error {
 	if err != nil && downloads {
 		return err
 	}
+	if err := refuseOldServer(&status); err != nil && mode != api.AutoOff {
+		return err
+	}
 	if downloads && status.Feed != nil && status.Feed.Policy.Mode == "" && status.Feed.Problem != nil {
 		return &api.Refusal{
 			Kind:    api.Unavailable,

@@ -21,8 +21,8 @@ func (t *tree) check() *cobra.Command {
 	cmd := leaf("check [FILE]", "Check whether an upgrade would be accepted",
 		`Run the cluster and member checks for FILE, for the staged archive, or for any
 upgrade. Only the signature, manifest and file list of FILE are sent, and
-nothing is changed. Members with an older library are checked when the upgrade
-starts. Exits 3 if a check fails, and 6 if the archive is not trusted.
+nothing is changed. Exits 3 if a check fails, and 6 if the archive is not
+trusted.
 
 A server with PRODUCT_NO_UPGRADE set takes no upgrades. Without FILE or a staged
 archive, the command checks there whether "restart --installed" would work, and
@@ -75,15 +75,7 @@ func (s *session) checkUpgradeOrRestart(ctx context.Context, c client, opts api.
 	}
 
 	opts.Installed = true
-	restart, err := c.Check(ctx, opts)
-	refusal := asRefusal(err)
-	rejectsOption := refusal != nil && refusal.Reason == reasons.BadRequest
-	ignoresOption := err == nil && !restart.Installed
-	if rejectsOption || ignoresOption {
-		s.warn("the running version can only check upgrades, which are off; restart --installed checks for itself")
-		return report, nil
-	}
-	return restart, err
+	return c.Check(ctx, opts)
 }
 
 // describesUpgrade reports whether opts has an archive, or an option that a restart lacks.
@@ -140,9 +132,9 @@ func refusalOf(checks []api.Check) *api.Refusal {
 			continue
 		}
 
-		if reason := situation.ArchiveReason(check); reason != "" {
-			refusal.Kind = api.RefuseArchive(&archive.Error{Reason: reason}).Kind
-			refusal.Reason = reason
+		if rejectsArchive(check) {
+			refusal.Kind = api.RefuseArchive(&archive.Error{Reason: check.Reason}).Kind
+			refusal.Reason = check.Reason
 			refusal.Remedy = check.Fix.Text
 			return refusal
 		}
@@ -153,13 +145,22 @@ func refusalOf(checks []api.Check) *api.Refusal {
 	return refusal
 }
 
+// rejectsArchive reports whether the failed check is about the archive itself, and gives the reason for rejecting it.
+func rejectsArchive(check api.Check) bool {
+	switch check.ID {
+	case api.CheckSignature, api.CheckCounter, api.CheckExpiry, api.CheckContents:
+		return check.Reason != ""
+	}
+	return false
+}
+
 // checkFirst runs the prerequisite checks for file, or for the staged archive if file is nil. It prints the result, and
 // returns an error if the upgrade must not proceed.
 func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) error {
 	s.onInterrupt("Nothing was changed.")
 	s.reporter.Doing("checking")
 
-	// The options include the rollout settings, so that a server that does not support them refuses before the upload.
+	// The options include the rollout settings, so that the server refuses invalid ones before the upload.
 	opts := s.runOptions.ForCheck()
 	if file == nil {
 		opts.Probe = true // start the staged binary briefly, to query its version
@@ -173,7 +174,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	}
 
 	if opts.Replace != "" && hasFailed(report.Checks, api.CheckIdle) {
-		// The staged archive cannot be replaced: its run has started meanwhile, or the server is too old to do that.
+		// The staged archive cannot be replaced, because its run has started meanwhile.
 		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	if !report.Ready {

@@ -5,8 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/internal/features"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
@@ -14,10 +12,9 @@ import (
 func (t *tree) plan() *cobra.Command {
 	cmd := leaf("plan [FILE]", "Preview the order and impact of an upgrade",
 		`Show the member order, the preconditions and time limits of each step, the
-impact on clients, the rollback target, and what binaries with an older library
-version lack. Nothing is changed. An upgrade with --plan ID is refused if the
-archive, members or policy have changed since. Exits 3 if a check fails, and 6
-if the archive is not trusted.`)
+impact on clients, and the rollback target. Nothing is changed. An upgrade with
+--plan ID is refused if the archive, members or policy have changed since. Exits
+3 if a check fails, and 6 if the archive is not trusted.`)
 	addAll(cmd)
 	cmd.ValidArgsFunction = cli.CompleteArchive
 	cmd.RunE = t.verb(jsonDocument, runPlan)
@@ -29,9 +26,6 @@ func runPlan(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if plan.OlderLibraries == nil {
-		plan.OlderLibraries = lacksOfOlderServer(&plan)
-	}
 
 	s.document(plan, func() []string { return screen.PlanText(s.outView(0), &plan, file) })
 	if !plan.Ready {
@@ -39,20 +33,4 @@ func runPlan(ctx context.Context, s *session, args []string) error {
 		return &ExitError{Code: codeOfRefusal(refusal), Err: refusal}
 	}
 	return nil
-}
-
-// lacksOfOlderServer completes the plan of a server that is too old to name what older library versions lack. The plan
-// does not show the exact version of that server, so the result has only the lacks that all such versions share.
-func lacksOfOlderServer(plan *api.PlanReport) []api.OlderLibrary {
-	setup := features.Cluster
-	if plan.Fleet {
-		setup = features.Fleet
-	} else if len(plan.Steps) <= 1 {
-		setup = features.Standalone
-	}
-
-	return []api.OlderLibrary{{
-		Versions: []string{features.LastUnnumbered + " or older"},
-		Lacks:    features.LacksOf(features.LastUnnumbered, setup, features.Running),
-	}}
 }

@@ -57,6 +57,8 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+	before.Rollback = situation.RollbackOf(&before) // never nil from here on
+
 	if s.onlyData(&before) {
 		return s.restoreOnly(ctx, &before)
 	}
@@ -134,9 +136,9 @@ func (s *session) confirmedTarget(ctx context.Context, c client, before *api.Sta
 // or nil if there was none.
 func describeRollback(template *api.StatusRun, previousID *string, before *api.Status,
 	preview rollbackPreview) api.StatusRun {
-	// By default, the rollback reverses the previous run. The preview is better if the server has reported the target.
+	// By default, the rollback reverses the previous run. The preview is better if any member moves.
 	rollback := api.StatusRun{ID: template.ID, Kind: tracking.KindRollback, From: template.To, To: template.From}
-	if before.Rollback != nil && len(preview.moves) > 0 {
+	if len(preview.moves) > 0 {
 		rollback.From = preview.moves[0].from
 		rollback.To = preview.to
 	}
@@ -155,7 +157,7 @@ func certainlyUndoesPrevious(previous *api.StatusRun, before *api.Status) bool {
 		return false // the previous run was removed, and may never have started
 	case previous.RetryOf != nil:
 		return false // the previous run is a retry, and a rollback refers to the first attempt instead
-	case before.Rollback != nil && !situation.Undoes(before):
+	case !situation.Undoes(before):
 		return false // the previous run has not started, or no member runs its version
 	}
 	return true
@@ -169,8 +171,8 @@ func (s *session) rollbackHint() string {
 	return s.tree.hint(s.cmd, "rollback")
 }
 
-// rollbackConflict returns a refusal if s shows that a rollback is impossible now, because of a run in progress, a
-// staged archive or a commit. It is checked first, so that the operator is not asked to confirm in vain.
+// rollbackConflict returns a refusal if s shows that a rollback is impossible now, because of a run in progress or a
+// commit. It is checked first, so that the operator is not asked to confirm in vain.
 func rollbackConflict(s *api.Status) error {
 	run := s.Run
 
@@ -185,10 +187,6 @@ func rollbackConflict(s *api.Status) error {
 		refusal.Reason = reasons.RunInProgress
 		refusal.Message = "run " + term.ShortRun(run.ID) +
 			" is still running; it has to be cancelled before it can be rolled back"
-	case situation.Staged(s) && s.Rollback == nil:
-		// Only an older library version leaves s.Rollback nil, and it refuses a rollback while an archive is staged.
-		refusal.Reason = reasons.AlreadyStaged
-		refusal.Message = "an archive is staged, " + screen.VersionText(run.To) + "; it blocks a rollback"
 	case run.CommittedAt != nil:
 		refusal.Reason = reasons.Committed
 		refusal.Message = committedText(run)
@@ -224,9 +222,8 @@ func (s *session) confirmRollback(ctx context.Context, c client, before *api.Sta
 // refuseBeforePrompt returns a refusal if the status shows that the rollback cannot succeed, so that the operator is
 // not asked in vain.
 func (s *session) refuseBeforePrompt(before *api.Status) error {
-	// With --yes there is no prompt, so leave the refusal to the server, which runs all its checks first. That takes a
-	// library version that is recent enough to report before.Rollback.
-	if s.yes && before.Rollback != nil {
+	// With --yes there is no prompt, so leave the refusal to the server, which runs all its checks first.
+	if s.yes {
 		return nil
 	}
 
@@ -246,7 +243,10 @@ func (s *session) promptForRollback(ctx context.Context, before *api.Status) err
 	}
 
 	// The effects on the data are shown in any case: in the prompt, in the error without a terminal, or with --yes.
-	dataEffects := screen.RollbackData(before, situation.Target(before), s.runOptions.RestoreData)
+	var dataEffects []string
+	if s.runOptions.RestoreData {
+		dataEffects = screen.RestoreTexts(before, situation.Target(before))
+	}
 	for _, text := range screen.FirstOf(s.outView(0), dataEffects) {
 		consequences = append(consequences, text)
 		required += "\n" + text

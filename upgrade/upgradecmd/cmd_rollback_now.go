@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -63,12 +62,6 @@ func (s *session) requestRollbackNow(ctx context.Context, c client, before *api.
 	opts.RestoreData = false
 
 	id, err := c.Rollback(ctx, opts)
-	if refusal := asRefusal(err); refusal != nil && refusal.Reason == reasons.RunInProgress {
-		// The server is too old for --now.
-		next := "this member runs an earlier version: ask one that was upgraded (--endpoint URL), " +
-			"or cancel the upgrade, then roll back:  " + s.tree.hint(s.cmd, "cancel")
-		return "", &advised{Refusal: refusal, next: next, replacesRemedy: true}
-	}
 	if err != nil {
 		return "", s.advise(err, before)
 	}

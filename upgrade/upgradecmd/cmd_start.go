@@ -96,7 +96,7 @@ func checkNotCancelling(status *api.Status) error {
 			Remedy:  "wait until that is done, and then stage an archive again",
 		}
 	}
-	if situation.Cancelling(status) { // older library versions would report it as started
+	if situation.Cancelling(status) {
 		return &api.Refusal{
 			Kind:    api.Conflict,
 			Reason:  reasons.Cancelling,

@@ -132,6 +132,7 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 		s.Waiting = &tracking.Waiting{Reason: "TooManyDown", Message: c.listed("are down"), Since: begun, Do: "bring them back",
 			Because: strings.Fields(c.listed(""))}
 	}
+	completeStatus(&s)
 	return s
 }
 

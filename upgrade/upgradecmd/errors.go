@@ -24,10 +24,6 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 	}
 
 	refusal := asRefusal(err)
-	if refusal != nil {
-		refusal.Checks = withoutSkipAdvice(refusal.Checks, s.runOptions.Skip)
-	}
-
 	var (
 		usage      *usageError
 		unknown    *unknownError
@@ -141,17 +137,6 @@ func (s *session) majorityLines(v term.View) []string {
 		return nil
 	}
 	return screen.Row(v, "", "in a cluster, check that a majority of the members is running")
-}
-
-// withoutSkipAdvice returns a copy of the failed checks whose output will not suggest --skip-check for the IDs in
-// skipped, which the operator has already passed. Such checks can still fail, because older library versions enforce
-// them during an upload.
-func withoutSkipAdvice(checks []api.Check, skipped []string) []api.Check {
-	checks = slices.Clone(checks)
-	for i := range checks {
-		checks[i].Skippable = checks[i].Skippable && !slices.Contains(skipped, checks[i].ID)
-	}
-	return checks
 }
 
 // stoppedText returns the message for an interrupted command, and mentions --timeout if that was the cause.

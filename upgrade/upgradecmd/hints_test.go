@@ -97,12 +97,10 @@ func TestEnvironment(t *testing.T) {
 			t.Errorf("%s=%s: exit code %d\n%s", name, value, r.code, r.text())
 		}
 	}
-	for _, name := range []string{"PROVD_OUTPUT", "PROVDOUTPUT"} { // the second is what earlier versions read
-		bare := func(c *Config) { c.EnvPrefix = "PROVD" }
-		r = run(t, setup{script: "cluster-working", env: map[string]string{name: "json"}, config: bare, args: []string{"upgrade", "status"}})
-		if out := r.out.String(); !strings.HasPrefix(out, "{") {
-			t.Errorf("%s does not count for the prefix PROVD:\n%s", name, out)
-		}
+	bare := func(c *Config) { c.EnvPrefix = "PROVD" }
+	r = run(t, setup{script: "cluster-working", env: map[string]string{"PROVD_OUTPUT": "json"}, config: bare, args: []string{"upgrade", "status"}})
+	if out := r.out.String(); !strings.HasPrefix(out, "{") {
+		t.Errorf("PROVD_OUTPUT does not count for the prefix PROVD:\n%s", out)
 	}
 	r = run(t, setup{script: "cluster-working", env: map[string]string{"OUTPUT": "json"}, args: []string{"upgrade", "status"}})
 	if out := r.out.String(); strings.HasPrefix(out, "{") {

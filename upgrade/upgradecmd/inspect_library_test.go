@@ -19,7 +19,7 @@ func writeBuiltWith(t *testing.T, path, library string) {
 func TestInspectShowsTheLibraryVersion(t *testing.T) {
 	buildDir(t)
 	writeBuiltWith(t, "bin/linux/amd64/provd", features.LibraryVersion)
-	writeBuiltWith(t, "older", "0.6.0")
+	writeBuiltWith(t, "older", features.OldestLibrary)
 	command(t, CodeOK, "pack", "--version", "4.12.0", "--counter", "57", "--out", "a.zip", "bin/")
 
 	const current = "library version " + features.LibraryVersion + "."
@@ -31,7 +31,7 @@ func TestInspectShowsTheLibraryVersion(t *testing.T) {
 		{args: "a.zip", wantCode: CodeOK, wantText: current},
 		{args: "-o json a.zip", wantCode: CodeOK, wantText: `"library_versions"`},
 		{args: "--binary bin/linux/amd64/provd", wantCode: CodeOK, wantText: current},
-		{args: "--binary older", wantCode: CodeOK, wantText: "- refuses drain"},
+		{args: "--binary older", wantCode: CodeOK, wantText: "library version " + features.OldestLibrary + "."},
 		{args: "--binary bin/linux/amd64/provctl", wantCode: CodeError, wantText: "shows no library version"},
 		{args: "--binary missing", wantCode: CodeError, wantText: "no such file"},
 		{args: "--binary bin", wantCode: CodeUsage, wantText: "not a regular file"},

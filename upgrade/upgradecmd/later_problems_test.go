@@ -1,8 +1,6 @@
 package upgradecmd
 
-import (
-	"testing"
-)
+import "testing"
 
 // Problems that arose after a run are reported before the operator commits it.
 func TestGoldenProblemsAfterARun(t *testing.T) {
@@ -35,7 +33,10 @@ func TestGoldenProblemsAfterARun(t *testing.T) {
 
 func m2Replaced(s *script) { s.Begin.Members["m2"]["at_path"] = "other" }
 
-func m2Back(s *script) { s.Begin.Members["m2"]["version"] = "4.11.2" }
+func m2Back(s *script) {
+	s.Begin.Members["m2"]["version"] = "4.11.2"
+	s.Begin.Members["m2"]["expected_version"] = "4.12.0"
+}
 
 // hasLaterProblems sets up a cluster in which, after a run, one member's binary was replaced and another member went
 // down.

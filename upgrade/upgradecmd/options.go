@@ -55,14 +55,9 @@ func (t *tree) variable(name string) string {
 	return strings.TrimSuffix(cmp.Or(t.EnvPrefix, "LEADERLAST"), "_") + "_" + name
 }
 
-// env returns the value of a prefixed environment variable. It falls back to the name without an underscore, such as
-// KVDENDPOINTS, which older library versions read.
+// env returns the value of a prefixed environment variable.
 func (t *tree) env(name string) string {
-	value := t.Getenv(t.variable(name))
-	if value == "" && t.EnvPrefix != "" {
-		value = t.Getenv(t.EnvPrefix + name)
-	}
-	return value
+	return t.Getenv(t.variable(name))
 }
 
 // setting returns the flag's value if it was given, or else the environment variable, or else the flag's default.

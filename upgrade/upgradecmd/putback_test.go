@@ -70,7 +70,7 @@ func TestSilentLines(t *testing.T) {
 	if got := screen.SilentLines(v, &works, time.Second); got != nil {
 		t.Errorf("after a second: %q", got)
 	}
-	works.ProgramPath = "" // older library versions do not report it
+	works.ProgramPath = "" // a read-only caller does not see it
 	if got := screen.SilentLines(v, &works, time.Minute); !slices.Contains(got, "  provd upgrade put-back") {
 		t.Errorf("%q", got)
 	}

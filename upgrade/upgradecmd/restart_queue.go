@@ -74,7 +74,7 @@ func (s *session) sendRestart(ctx context.Context, c client, now *api.Status, op
 // Otherwise it returns the command's error.
 func (s *session) queueAfterRefusal(ctx context.Context, c client, now *api.Status, opts *api.RestartOptions,
 	refused error) error {
-	if final := s.finalRestartError(refused, now, opts); final != nil {
+	if final := s.finalRestartError(refused); final != nil {
 		return final
 	}
 
@@ -93,23 +93,15 @@ func (s *session) queueAfterRefusal(ctx context.Context, c client, now *api.Stat
 	return nil
 }
 
-// finalRestartError returns the command's error if the request opts has failed with err for good. It returns nil if
-// another restart may have caused err. before is the status from before the request.
-func (s *session) finalRestartError(err error, before *api.Status, opts *api.RestartOptions) error {
+// finalRestartError returns the command's error if a request has failed with err for good. It returns nil if
+// another restart may have caused err.
+func (s *session) finalRestartError(err error) error {
 	refusal := asRefusal(err)
 	if refusal == nil {
 		return err
 	}
 	if isConnection(refusal) { // the restart may have begun nevertheless
 		return &advised{Refusal: refusal, next: s.tree.hint(s.cmd, "status", "--watch")}
-	}
-	if opts.Installed && refusal.Reason == reasons.BadRequest && !situation.Packaged(before) {
-		return &api.Refusal{
-			Kind:    api.Unsupported,
-			Reason:  reasons.EarlierVersion,
-			Message: "the running version does not support restart --installed",
-			Remedy:  "restart the members through your supervisor this time, one after the other",
-		}
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -104,9 +103,8 @@ func (s *session) lacksCopy(before *api.Status) error {
 // versionNeedingCopy returns the version for which member needs a copy of its data in a rollback, or "" if it would not
 // roll back. Only a member whose previous version is the target does.
 func versionNeedingCopy(before *api.Status, member *api.StatusMember) string {
-	previous := deref(member.Previous)
-	target := cmp.Or(situation.Target(before), previous) // the oldest servers report no target
-	if previous != target {
+	target := situation.Target(before)
+	if deref(member.Previous) != target {
 		return ""
 	}
 	return target

@@ -3,9 +3,6 @@ package upgradecmd
 import (
 	"strings"
 	"testing"
-
-	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // rollbackNowChanges scripts the cancellation of an upgrade, and the rollback that follows.
@@ -74,7 +71,7 @@ func untouched(s *script) {
 func backBefore(s *script) {
 	untouched(s)
 	last := s.Back[2]
-	last.Status["phase"], last.Status["actions"] = nil, []any{"commit", "unstage"} // as an earlier version has it
+	last.Status["phase"], last.Status["actions"] = nil, []any{"commit", "unstage"}
 	last.Run["from"] = "4.12.0"
 	for _, m := range last.Members {
 		m["version"], m["previous"] = "4.11.2", "4.10.0"
@@ -117,18 +114,6 @@ func TestRollbackNow(t *testing.T) {
 				t.Errorf("%s: not told: %s\n%s", c.name, want, text)
 			}
 		}
-	}
-}
-
-// An older server treats --now as an ordinary rollback, and refuses it.
-func TestRollbackNowUnknown(t *testing.T) {
-	old := func(s *script) {
-		s.Refuse = map[string]httpapi.Error{"rollback": {Type: string(upgrade.Conflict), Code: 409, Messages: []string{"run R is installing provd 4.12.0"}, Reason: "RunInProgress"}}
-	}
-	r := run(t, setup{script: "cluster-working", width: 300, change: old, args: []string{"upgrade", "rollback", "--now", "--yes"}})
-	if text := r.text(); r.code != CodeRefused || !strings.Contains(text, "ask one that was upgraded") ||
-		!strings.Contains(text, "provd upgrade cancel") {
-		t.Errorf("exit code %d\n%s", r.code, text)
 	}
 }
 

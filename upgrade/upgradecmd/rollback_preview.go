@@ -1,7 +1,6 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -13,7 +12,7 @@ import (
 
 // A rollbackPreview describes what a rollback would do to each member.
 type rollbackPreview struct {
-	to         string // the target version; "" if the server does not report it
+	to         string // the target version; "" if there is none
 	moves      []move
 	onTarget   []string // members that already run the target
 	noPrevious []string // members that are not known to have the previous binary
@@ -34,12 +33,7 @@ func (m move) fields() map[string]any {
 // those that already run the target, and those not known to have its binary.
 func previewRollback(s *api.Status) rollbackPreview {
 	preview := rollbackPreview{to: term.Clean(situation.Target(s))}
-
-	// The server lists the members that would roll back, unless its library version is too old.
-	var rollsBack map[string]bool
-	if s.Rollback != nil {
-		rollsBack = screen.SetOf(s.Rollback.Members)
-	}
+	rollsBack := screen.SetOf(s.Rollback.Members)
 
 	for _, member := range s.Members {
 		if situation.Excluded(s, &member) {
@@ -47,73 +41,17 @@ func previewRollback(s *api.Status) rollbackPreview {
 		}
 		id := term.Clean(member.ID)
 		running := screen.VersionOf(&member)
-		destination, onTarget := rollbackDestination(s, &member, preview.to, rollsBack)
 
 		switch {
-		case onTarget && member.Version != "": // the member is known to run the target already
+		case rollsBack[member.ID] && preview.to != "":
+			preview.moves = addMove(s, preview.moves, id, running, preview.to)
+		case member.Version != "" && running == preview.to:
 			preview.onTarget = append(preview.onTarget, id)
-		case destination == "": // the member is not known to have a binary to roll back to
+		default:
 			preview.noPrevious = append(preview.noPrevious, id)
-		default: // the member would change version
-			preview.moves = addMove(s, preview.moves, id, running, destination)
 		}
 	}
 	return preview
-}
-
-// rollbackDestination returns the version that member would roll back to, or "" if it is not known to have a binary for
-// that. onTarget is whether it already runs target. rollsBack holds the IDs that the server says would roll back.
-func rollbackDestination(s *api.Status, member *api.StatusMember, target string,
-	rollsBack map[string]bool) (destination string, onTarget bool) {
-	if s.Rollback == nil { // older library versions do not report who would roll back
-		return inferRollback(s, member, target)
-	}
-	if rollsBack[member.ID] {
-		return target, false
-	}
-	return "", screen.VersionOf(member) == target
-}
-
-// inferRollback works out what a rollback would do to member, for a status s from an older library version that does
-// not report this. target is the rollback target, or "" if s lacks that too. destination is the previous version that
-// member could restore, or "". onTarget means that member need not roll back.
-func inferRollback(s *api.Status, member *api.StatusMember, target string) (destination string, onTarget bool) {
-	running := screen.VersionOf(member)
-	previous := term.Clean(deref(member.Previous))
-	switch target {
-	case "":
-		return previous, inferOnTarget(s, running, previous)
-	case previous:
-		return previous, running == target
-	}
-	return "", running == target
-}
-
-// inferOnTarget reports whether a member need not roll back, if s does not name the rollback target. running and
-// previous are the member's versions.
-func inferOnTarget(s *api.Status, running, previous string) bool {
-	if !lastRunTookEffect(s) {
-		return running == previous
-	}
-
-	movedByRun := running == term.Clean(s.Run.To)
-	if situation.IsRollback(s.Run) && !situation.Idle(*s) {
-		// The current run is the rollback itself, so the members that it has moved are on target.
-		return movedByRun
-	}
-	// The rollback would undo the last run, so the members that the run has not moved are on target.
-	return !movedByRun
-}
-
-// lastRunTookEffect reports whether the last run in s may have changed the version of a member.
-func lastRunTookEffect(s *api.Status) bool {
-	if s.Run == nil || s.Run.StartedAt == nil {
-		return false
-	}
-	if situation.Idle(*s) { // the run was removed, so it counts only while a member runs its version
-		return s.Versions[s.Run.To] > 0
-	}
-	return true
 }
 
 // addMove adds the member id of the cluster s to a group in moves that has its versions, or else to a new group.
@@ -154,7 +92,7 @@ func (p rollbackPreview) text(s *api.Status) []string {
 
 	if len(p.onTarget) > 0 {
 		runs := screen.Verb(p.onTarget, " runs ", " run ")
-		sentences = append(sentences, screen.AndList(p.onTarget)+runs+p.oldVersion()+" already.")
+		sentences = append(sentences, screen.AndList(p.onTarget)+runs+p.to+" already.")
 	}
 
 	sentences = append(sentences, p.leftBehind(s)...)
@@ -169,10 +107,6 @@ func (p rollbackPreview) undoesLastRollback(s *api.Status) bool {
 
 // leftBehind returns sentences about the members of s that cannot roll back, or may be unable to.
 func (p rollbackPreview) leftBehind(s *api.Status) []string {
-	if s.Rollback == nil { // older library versions do not report who cannot roll back
-		return p.inferLeftBehind()
-	}
-
 	var sentences []string
 	for _, member := range s.Members {
 		id := term.Clean(member.ID)
@@ -185,19 +119,6 @@ func (p rollbackPreview) leftBehind(s *api.Status) []string {
 		}
 	}
 	return sentences
-}
-
-// inferLeftBehind returns a sentence about the members that are not known to have a binary to roll back to, if any.
-func (p rollbackPreview) inferLeftBehind() []string {
-	if len(p.noPrevious) == 0 {
-		return nil
-	}
-	who := strings.Join(p.noPrevious, " ")
-	if p.to == "" {
-		return []string{who + screen.Verb(p.noPrevious, " is", " are") + " not known to keep a previous binary."}
-	}
-	lacks := screen.Verb(p.noPrevious, " neither runs nor keeps ", " neither run nor keep ")
-	return []string{who + lacks + p.to + ": it will be refused."}
 }
 
 // summary describes the rollback of a large cluster, with counts instead of names.
@@ -213,25 +134,13 @@ func (p rollbackPreview) summary(s *api.Status) string {
 	}
 	if len(p.onTarget) > 0 {
 		runs := screen.Verb(p.onTarget, " runs ", " run ")
-		sentences = append(sentences, screen.CountOf(s, p.onTarget)+runs+p.oldVersion()+" already.")
+		sentences = append(sentences, screen.CountOf(s, p.onTarget)+runs+p.to+" already.")
 	}
 	if len(p.noPrevious) > 0 {
 		sentences = append(sentences, screen.Abridged(p.noPrevious)+screen.Verb(p.noPrevious, " is", " are")+
-			" not known to keep "+p.oldVersion()+", and cannot roll back.")
+			" not known to keep "+p.to+", and cannot roll back.")
 	}
 	return strings.Join(sentences, " ")
-}
-
-// oldVersion returns the version that the rollback restores, or "the old version" if it is unknown or ambiguous.
-func (p rollbackPreview) oldVersion() string {
-	to := p.to
-	for _, group := range p.moves {
-		if to != "" && to != group.to {
-			return "the old version"
-		}
-		to = group.to
-	}
-	return cmp.Or(to, "the old version")
 }
 
 // movesText describes on one line which members roll back from and to which versions.

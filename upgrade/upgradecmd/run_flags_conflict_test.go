@@ -24,9 +24,7 @@ func (f *fakeServer) noteRollout(r *http.Request) {
 
 func (f *fakeServer) report(body any) *http.Response {
 	rep := reply(http.StatusOK, body, "")
-	if !f.script.Earlier {
-		rep.Header.Set("Upgrade-Rollout", "1")
-	}
+	rep.Header.Set("Upgrade-Rollout", "1")
 	return rep
 }
 
@@ -81,7 +79,6 @@ func TestRolloutIsNeverIgnored(t *testing.T) {
 		code         int
 		want         string
 	}{
-		{"./provd-4.12.0.zip", "cluster", func(s *script) { s.Earlier = true }, CodeRefused, "(EarlierVersion)"},
 		{"plan ./provd-4.12.0.zip", "cluster", nil, CodeOK, "--plan 5d1e90 " + allLimits + "\n"},
 		{"./provd-4.12.0.zip", "cluster-notready", nil, CodeRefused, "upgrade ./provd-4.12.0.zip " + allLimits + "\n"},
 		{"rollback", "cluster-finished", nil, CodeUsage, "rollback --yes --by-zone --max-down 2 --max-failures 0 --waves 1,5%\n"},

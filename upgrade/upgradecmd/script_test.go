@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,9 +16,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A script is a timed list of a server's responses, from testdata/scripts. Each entry of a list changes the preceding
@@ -32,9 +37,10 @@ type script struct {
 	Refuse map[string]httpapi.Error
 	Past   []tracking.Ending
 
+	OldMember string // the member that reports no library version
+
 	LoseRun bool // the answer to run is lost, and for 20 seconds there is none
 	Accept  bool // but the run begins
-	Earlier bool // the server knows no rollout
 	Already bool // the uploaded archive was already staged
 
 	Begin  change   `json:"begin"`
@@ -231,7 +237,67 @@ func (f *fakeServer) status(host string) (upgrade.Status, chan struct{}) {
 	if err := json.Unmarshal(data, &s); err != nil {
 		f.t.Errorf("script: %v in %s", err, data)
 	}
+	completeStatus(&s)
+	for i := range s.Members {
+		if s.Members[i].ID != f.script.OldMember {
+			s.Members[i].LibraryVersion = features.OldestLibrary
+		}
+	}
 	return s, f.changed
+}
+
+// completeStatus adds the fields that a server derives from the rest of its status, unless the script has set them.
+func completeStatus(s *upgrade.Status) {
+	listsAlarms := s.Alarms != nil
+	if !listsAlarms && s.Analysis != nil && s.Analysis.Alarm != "" {
+		s.Alarms = []api.Alarm{{Source: situation.AlarmCanary, Version: s.Analysis.Evidence.Version, Text: s.Analysis.Alarm}}
+	}
+
+	for i := range s.Members {
+		m := &s.Members[i]
+		if !listsAlarms {
+			report := api.PeerReport{Member: m.ID, Version: m.Version, Bake: m.Bake, Damaged: m.Damaged}
+			s.Alarms = append(s.Alarms, situation.MemberAlarms(&report)...)
+		}
+
+		switch {
+		case m.NotServing != "":
+		case situation.Restarting(m):
+			m.NotServing = reasons.NotBackYet
+		case !m.Healthy:
+			m.NotServing = reasons.MemberUnhealthy
+		}
+	}
+
+	if s.Run != nil && s.Run.Message == "" && s.Status == string(tracking.Failed) {
+		cause, _, _ := strings.Cut(strings.TrimPrefix(deref(s.FinalState), "failed: "), ". Now: ")
+		s.Run.Message = cause
+	}
+	if s.Rollback == nil && !s.Stale {
+		s.Rollback = scriptedRollback(s)
+	}
+}
+
+// scriptedRollback returns the rollback to the previous version that the members in s keep.
+func scriptedRollback(s *upgrade.Status) *api.StatusRollback {
+	rollback := &api.StatusRollback{Members: []string{}, Cannot: []string{}}
+	if s.Run != nil {
+		rollback.To = deref(s.Run.BackTo)
+	}
+	for _, m := range s.Members {
+		rollback.To = cmp.Or(rollback.To, deref(m.Previous))
+	}
+
+	for _, m := range s.Members {
+		switch {
+		case rollback.To == "" || m.Version == rollback.To:
+		case deref(m.Previous) == rollback.To:
+			rollback.Members = append(rollback.Members, m.ID)
+		default:
+			rollback.Cannot = append(rollback.Cannot, m.ID)
+		}
+	}
+	return rollback
 }
 
 func (f *fakeServer) unreachable(host string) error {

@@ -43,9 +43,14 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	switch verb {
 	case "check":
+		if r.URL.Query().Has("installed") {
+			return f.report(upgrade.CheckReport{Ready: true, Installed: true}), nil
+		}
 		return f.report(f.script.Check), nil
 	case "plan":
-		return f.report(withCurrentLibrary(f.script.Plan)), nil
+		return f.report(f.script.Plan), nil
+	case "auto":
+		return reply(http.StatusOK, api.FeedPolicy{}, ""), nil
 	case "history":
 		return reply(http.StatusOK, append([]tracking.Ending{}, f.script.Past...), ""), nil
 	case "status":
@@ -186,14 +191,4 @@ func reply(code int, body any, tag string) *http.Response {
 	}
 	return &http.Response{StatusCode: code, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: h,
 		Body: io.NopCloser(bytes.NewReader(data)), ContentLength: int64(len(data))}
-}
-
-// withCurrentLibrary returns a scripted plan as a server sends it whose members all have this library version.
-func withCurrentLibrary(scripted *upgrade.PlanReport) *upgrade.PlanReport {
-	if scripted == nil || scripted.OlderLibraries != nil {
-		return scripted
-	}
-	plan := *scripted
-	plan.OlderLibraries = []api.OlderLibrary{}
-	return &plan
 }

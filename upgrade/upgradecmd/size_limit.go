@@ -10,7 +10,7 @@ import (
 
 // checkSize returns a refusal if size exceeds the archive limit in the status now.
 func checkSize(size int64, now *api.Status) error {
-	// Older library versions report no limit, and check the size themselves.
+	// The limit is unknown if the server has not responded.
 	if now.MaxArchive == 0 || size <= now.MaxArchive {
 		return nil
 	}

@@ -16,7 +16,7 @@ func TestDataOnScreens(t *testing.T) {
 			m["data"] = map[string]any{"copies": []any{file("/srv/db.copy.4.11.2", "4.11.2")}}
 		}
 		s.Begin.Members["m2"]["data"] = map[string]any{
-			"outcome": "unchecked", "text": "the data were changed by \x1b[2J4.12.1", "previous_unchecked": true,
+			"outcome": "unchecked", "text": "the data were changed by \x1b[2J4.12.1",
 			"copies": []any{file("/srv/db.saved", "4.12.0"), file("/srv/db.copy.4.11.2", "4.11.2")},
 			"aside":  []any{file("/srv/db.aside", "")},
 		}
@@ -34,12 +34,10 @@ func TestDataOnScreens(t *testing.T) {
 		{"status", withData, false, CodeOK, []string{"data member=m2 outcome=unchecked", "aside member=m2", "next provd upgrade put-back"}},
 		{"commit", withData, true, CodeOK, []string{"It removes " + aside + ". It removes the copy of the data for 4.11.2 on m1"}},
 		{"commit --yes", withData, false, CodeOK, []string{"removes " + aside}},
-		{"rollback", withData, true, CodeOK, []string{"4.11.2 on m2 has an earlier version of the library, and does not check the data"}},
 		{"rollback --restore-data", withData, true, CodeOK,
 			[]string{"The data on m3 is replaced by its copy /srv/db.copy.4.11.2 (2.0 kB"}},
 		{"rollback --restore-data --to 4.12.0", withData, true, CodeRefused, []string{"(RolledBack)", "put-back --restore-data"}},
-		// An older server reports no copies.
-		{"rollback --restore-data --yes", nil, false, CodeRefused, []string{"has no copy of its data"}},
+		{"rollback --restore-data", nil, true, CodeRefused, []string{"has no copy of its data"}},
 		{"rollback --restore-data --now", withData, true, CodeUsage, []string{"cannot be combined"}},
 	} {
 		t.Run(c.args, func(t *testing.T) {

@@ -169,14 +169,6 @@ func (s *session) warnNoPause(before *api.Status) {
 	}
 }
 
-// warnNoteLost warns if the server that sent now is too old to store --reason. Such a server reports no MaxArchive.
-func (s *session) warnNoteLost(now *api.Status) {
-	if now.MaxArchive == 0 {
-		s.warnUnused(term.Clean(now.ObservedBy)+" runs an earlier version, which keeps no reason in the history",
-			"reason")
-	}
-}
-
 // warnNoFile warns that the upgrade command's flags have no effect without a FILE, since it then only prints its help.
 func (t *tree) warnNoFile(cmd *cobra.Command) {
 	s := &session{tree: t, cmd: cmd, reporter: screen.Silent{}, err: t.Stream(cmd.ErrOrStderr(), true)}

@@ -27,7 +27,7 @@ func TestUnusedFlags(t *testing.T) {
 		{"cluster-working", "start --plan 5d1e90", ""},
 		{"cluster-finished", "start --skip-check dir-space --forget m3 --by-zone", "--skip-check, --forget and --by-zone have no effect"},
 	} {
-		r := run(t, setup{script: c.script, change: current, args: strings.Fields("upgrade " + c.args)})
+		r := run(t, setup{script: c.script, args: strings.Fields("upgrade " + c.args)})
 		if stderr := flat(r.err.String()); !strings.Contains(stderr, c.want) || c.want == "" && stderr != "" {
 			t.Errorf("want %q in\n%s", c.want, r.text())
 		}

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
@@ -83,61 +85,65 @@ func TestRollbackAfterItsCommit(t *testing.T) {
 	}
 }
 
-// The preview of a rollback is derived from the members' running and previous versions.
+// The preview of a rollback accounts for every member that is not excluded.
 func TestPreviewRollback(t *testing.T) {
-	member := func(id, version, kept string) upgrade.StatusMember {
-		m := upgrade.StatusMember{ID: id, Version: version}
-		if kept != "" {
-			m.Previous = &kept
-		}
-		return m
-	}
-	began := begun
-	up := &upgrade.StatusRun{Kind: "upgrade", From: "1", To: "2", StartedAt: &began}
-	back := &upgrade.StatusRun{Kind: "rollback", From: "2", To: "1", StartedAt: &began}
-	removed := &upgrade.StatusRun{Kind: "rollback", From: "2", To: "1", StartedAt: &began}
-	one := "1"
-	upTo1 := &upgrade.StatusRun{Kind: "upgrade", From: "1", To: "2", StartedAt: &began, BackTo: &one}
-	without3 := &upgrade.StatusRun{Kind: "upgrade", From: "1", To: "2", StartedAt: &began, BackTo: &one, Forgotten: []string{"m3"}}
-	for _, c := range []struct {
-		name    string
-		run     *upgrade.StatusRun
-		members []upgrade.StatusMember
-		want    string
+	tests := []struct {
+		name     string
+		versions []string // of m1, m2 and so on
+		status   string
+		run      *upgrade.StatusRun
+		rollback api.StatusRollback
+		want     string
 	}{
-		{"all", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")}, "This rolls m1 and m2 from 2 back to 1."},
-		{"some", up, []upgrade.StatusMember{member("m1", "1", ""), member("m2", "2", "1")}, "This rolls m2 from 2 back to 1. m1 runs 1 already."},
-		{"one that keeps an older one", up, []upgrade.StatusMember{member("m1", "1", "0"), member("m2", "2", "1")},
-			"This rolls m2 from 2 back to 1. m1 runs 1 already."},
-		{"different ones", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "0"), member("m3", "2", "0")},
-			"This rolls m1 from 2 back to 1. This rolls m2 and m3 from 2 back to 0."},
-		{"nothing kept", up, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", ""), member("m3", "", "")},
-			"This rolls m1 from 2 back to 1. m2 m3 are not known to keep a previous binary."},
-		{"begun by one that ran it", &upgrade.StatusRun{From: "2", To: "2", StartedAt: &began}, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")},
-			"This rolls m1 and m2 from 2 back to 1."},
-		{"half back", back, []upgrade.StatusMember{member("m1", "1", ""), member("m2", "2", "1")}, "This rolls m2 from 2 back to 1. m1 runs 1 already."},
-		{"all back, and removed", removed, []upgrade.StatusMember{member("m1", "1", "2"), member("m2", "1", "2")}, "This rolls m1 and m2 from 1 back to 2. That undoes the last rollback."},
-		{"half back, and removed", removed, []upgrade.StatusMember{member("m1", "1", "2"), member("m2", "2", "1")},
-			"This rolls m1 from 1 back to 2. That undoes the last rollback. m2 runs 2 already."},
-		{"none back, and removed", removed, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")}, "This rolls m1 and m2 from 2 back to 1."},
-		{"all back", back, []upgrade.StatusMember{member("m1", "1", "2"), member("m2", "1", "2")}, "m1 and m2 run the old version already."},
-		{"staged and removed since", &upgrade.StatusRun{From: "2", To: "3"}, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1")},
-			"This rolls m1 and m2 from 2 back to 1."},
-		{"to one version", upTo1, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "1", "0"), member("m3", "2", "0")},
-			"This rolls m1 from 2 back to 1. m2 runs 1 already. m3 neither runs nor keeps 1: it will be refused."},
-		{"without one that is gone", without3, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "2", "1"), member("m3", "2", "0")},
-			"This rolls m1 and m2 from 2 back to 1."},
-		{"no record", nil, []upgrade.StatusMember{member("m1", "2", "1"), member("m2", "1", "1")}, "This rolls m1 from 2 back to 1. m2 runs 1 already."},
-	} {
-		s := upgrade.Status{Run: c.run, Members: c.members, Status: "failed", Versions: map[string]int{}}
-		if c.run == removed {
-			s.Status = "none"
+		{
+			name:     "all",
+			versions: []string{"2", "2"},
+			rollback: api.StatusRollback{To: "1", Members: []string{"m1", "m2"}},
+			want:     "This rolls m1 and m2 from 2 back to 1.",
+		},
+		{
+			name:     "some",
+			versions: []string{"1", "2"},
+			rollback: api.StatusRollback{To: "1", Members: []string{"m2"}},
+			want:     "This rolls m2 from 2 back to 1. m1 runs 1 already.",
+		},
+		{
+			name:     "different versions",
+			versions: []string{"3", "2", "2"},
+			rollback: api.StatusRollback{To: "1", Members: []string{"m1", "m2", "m3"}},
+			want:     "This rolls m1 from 3 back to 1. This rolls m2 and m3 from 2 back to 1.",
+		},
+		{
+			name:     "one cannot, and one is unknown",
+			versions: []string{"2", "2", ""},
+			rollback: api.StatusRollback{To: "1", Members: []string{"m1"}, Cannot: []string{"m2"}},
+			want: "This rolls m1 from 2 back to 1. m2 cannot roll back to 1, and stays on 2. " +
+				"m3 has not reported its version.",
+		},
+		{
+			name:     "after a rollback that was removed",
+			versions: []string{"1", "2"},
+			status:   "none",
+			run:      &upgrade.StatusRun{Kind: "rollback", From: "2", To: "1"},
+			rollback: api.StatusRollback{To: "2", Members: []string{"m1"}},
+			want:     "This rolls m1 from 1 back to 2. That undoes the last rollback. m2 runs 2 already.",
+		},
+		{
+			name:     "without an excluded member",
+			versions: []string{"2", "2", "2"},
+			status:   "failed",
+			run:      &upgrade.StatusRun{Kind: "upgrade", From: "1", To: "2", Forgotten: []string{"m3"}},
+			rollback: api.StatusRollback{To: "1", Members: []string{"m1", "m2"}},
+			want:     "This rolls m1 and m2 from 2 back to 1.",
+		},
+	}
+	for _, test := range tests {
+		s := upgrade.Status{Status: test.status, Run: test.run, Rollback: &test.rollback}
+		for i, version := range test.versions {
+			s.Members = append(s.Members, upgrade.StatusMember{ID: fmt.Sprint("m", i+1), Version: version})
 		}
-		for _, m := range c.members {
-			s.Versions[m.Version]++
-		}
-		if diff := cmp.Diff([]string{c.want}, previewRollback(&s).text(&s)); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", c.name, diff)
+		if diff := cmp.Diff([]string{test.want}, previewRollback(&s).text(&s)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", test.name, diff)
 		}
 	}
 }
@@ -160,6 +166,7 @@ func TestKept(t *testing.T) {
 func TestRollbackIsOffered(t *testing.T) {
 	const hint = "provd upgrade rollback"
 	none := func(s *script) {
+		setRollbackTarget(s, "", nil, nil)
 		s.Begin.Members["m2"]["version"] = "4.11.2"
 		s.Begin.Members["m2"]["state"] = "pending"
 	}
@@ -265,6 +272,7 @@ func TestRetryOrRollbackAlreadyStarted(t *testing.T) {
 		s.Begin.Status["status"] = "finished"
 	}
 	backHome := func(s *script) {
+		setRollbackTarget(s, "", nil, nil)
 		still(s)
 		s.Begin.Status["status"] = "finished"
 	}
@@ -298,6 +306,7 @@ func TestMembersListedAsDone(t *testing.T) {
 		s.Begin.Status["actions"] = []any{"unstage"}
 	}
 	astray := func(s *script) {
+		s.Begin.Members["m2"]["expected_version"] = "4.11.2"
 		s.Begin.Run["kind"], s.Begin.Run["to"] = "rollback", "4.11.2"
 		s.Begin.Members["m1"]["version"], s.Begin.Members["m2"]["version"], s.Begin.Members["m3"]["version"] = "4.11.2", "4.11.9", "4.11.2"
 	}

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // Each member's reported state and outcome are shown accurately.
@@ -21,7 +20,6 @@ func TestGoldenVerdicts(t *testing.T) {
 		{"cancelled-put-back-watched", setup{script: "cluster-working", width: 80, change: cancelledThenBack, args: []string{"upgrade", "status", "--watch"}}, CodeCancelled},
 		{"cancelled-put-back-by", setup{script: "cluster-working", width: 80, change: cancelledThenBack, args: []string{"upgrade", "unstage", "--yes"}}, CodeOK},
 		{"start-cancelling", setup{script: "cluster-working", width: 80, change: isCancelling, args: []string{"upgrade", "start"}}, CodeRefused},
-		{"stage-skipped-in-vain", setup{script: "alone", single: true, width: 80, change: refuseSkipped, args: []string{"upgrade", "stage", "./provd-4.12.0.zip", "--skip-check", "binary-shared"}}, CodeRefused},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			makeArchive(t)
@@ -49,11 +47,11 @@ func m3Away(s *script) { s.Begin.Members["m3"]["healthy"] = false }
 
 func keptAway(s *script) { isGone(s); m3Away(s) }
 
-// isCancelling scripts a run that is being cancelled. An older server reports a start of it as successful.
+// isCancelling scripts a run that is being cancelled.
 func isCancelling(s *script) { s.Begin.Status["phase"] = "cancelling" }
 
-// cancelledThenBack scripts a run that is cancelled while a member hangs. The member rolls back, which older library
-// versions report as a failure, and then the run is removed.
+// cancelledThenBack scripts a run that is cancelled while a member hangs. The member rolls back, which fails
+// the run, and then the run is removed.
 func cancelledThenBack(s *script) {
 	s.AtOnce = nil
 	back := []change{
@@ -63,12 +61,4 @@ func cancelledThenBack(s *script) {
 		{After: "300ms", Status: map[string]any{"status": "none", "phase": nil, "actions": []any{"stage"}}},
 	}
 	s.Remove, s.AtOnce = back, back
-}
-
-// refuseSkipped scripts a server that enforces a check although it was skipped.
-func refuseSkipped(s *script) {
-	s.Refuse = map[string]httpapi.Error{"stage": {Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409,
-		Messages: []string{"binary-shared on m1: Another server runs from the same file"}, Reason: "PrerequisiteFailed", Member: "m1",
-		Checks: []upgrade.Check{{ID: "binary-shared", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail, Skippable: true,
-			Title: "Another server runs from the same file.", Fix: upgrade.Fix{Text: "Stop the other one."}}}}}
 }

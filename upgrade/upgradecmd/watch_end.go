@@ -155,7 +155,7 @@ func alarmError(s *api.Status) error {
 		return nil
 	}
 	why := "it has failed every request"
-	if alarms := situation.Alarms(s); len(alarms) > 0 {
+	if alarms := s.Alarms; len(alarms) > 0 {
 		why = alarms[0].Text
 	}
 	return &ExitError{Code: CodeAlarm, Err: unhealthy(why)}
@@ -236,7 +236,7 @@ func rolledBackMemberIsDown(s *api.Status) bool {
 		return false
 	}
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		return m.ID == deref(s.Run.FailedMember) && situation.NotServing(s, &m) != ""
+		return m.ID == deref(s.Run.FailedMember) && m.NotServing != ""
 	})
 }
 

@@ -14,7 +14,7 @@ function post(path, query = [], body = {}) {
 }
 
 const previous = () => status.members.find(m => m.previous)?.previous
-const rollbackTarget = () => status.rollback?.to || status.run?.back_to || previous()
+const rollbackTarget = () => status.rollback?.to
 const staying = () => status.members.filter(m => status.rollback?.cannot?.includes(m.id))
 
 // namedRollback returns the first suggested rollback if it names a version that the usual button does not restore.
@@ -25,9 +25,6 @@ function namedRollback() {
   return isUsual ? null : { to: step.command[2], text: step.text }
 }
 
-const unobserved = to => status.rollback?.unobserved?.includes(to)
-  && 'Warning: ' + to + ' seems to have an earlier version of the library, which does not observe a rollback.'
-
 // rollback asks for confirmation, and requests exactly the target version and exclusions that the dialog shows.
 function rollback(title, yes, means, query, waves) {
   const to = rollbackTarget(), stay = staying(), keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))]
@@ -36,7 +33,7 @@ function rollback(title, yes, means, query, waves) {
   return question({ title, yes, word: to || 'back', reason: true, waves,
     lines: [...means, ...stay.slice(0, most).map(m => m.id + ' cannot roll back to ' + to + ', and stays on ' + named(m.version) + '.'),
       stay.length > most && 'The same applies to ' + (stay.length - most) + ' more.',
-      withdrawn && 'Warning: ' + to + ' was withdrawn by its maintainer: ' + withdrawn, unobserved(to),
+      withdrawn && 'Warning: ' + to + ' was withdrawn by its maintainer: ' + withdrawn,
       keys.length && 'That version was signed by a key that is no longer trusted: ' + list(keys) + '.'],
     send: () => post('rollback', [...query, ...exactly], { rollout: rollout() }) })
 }
@@ -59,22 +56,13 @@ function start() {
     send: () => post('run', [['plan', plan.id]], { rollout: rollout(), pause_after: +form.elements.hold.checked }) })
 }
 
-// olderLibrary says what a group of binaries with an older library version lacks.
-function olderLibrary(group) {
-  const members = group.members || []
-  const binaries = [members.length > 8 ? members.length + ' members' : members.join(', '),
-    group.release && 'the new binary', group.rollback_target && 'the rollback target'].filter(Boolean)
-  const versions = group.library_versions.join(', ')
-  return 'Library ' + versions + ' in ' + binaries.join(' and ') + ': ' + group.lacks.join('; ')
-}
-
 function planned(plan) {
   const steps = plan.steps || [], w = plan.waves, few = steps.length <= 8
   const order = w?.rollout.waves ? steps.length + ' members, in waves of ' + w.sizes.slice(0, most).join(', ')
       + (w.sizes.length > most ? ' and more.' : '.') + (w.left_ns >= 1e10 ? ' That takes about ' + span(w.left_ns / 1e9) + '.' : '')
     : !few && steps.length + ' members, one at a time, the leader last.'
   const effects = [...plan.cost || [], ...w?.notes || [], plan.way_back && 'For a rollback: ' + plan.way_back, ...plan.data || [],
-    ...plan.bake || [], ...(plan.older_libraries || []).map(olderLibrary)]
+    ...plan.bake || []]
   return [notes(plan.to), text('h3', 'Order'), order && text('p', order),
     few && make('ol', {}, ...steps.map(s =>
       text('li', s.member + ': ' + named(s.from) + ' → ' + named(s.to) + (s.because ? ' (' + s.because + ')' : '')))),

@@ -46,7 +46,7 @@ async function deposit() {
     }
     await askLogin('POST', split.id, { share: split.share })
   } catch {
-    // Storage is disabled, or the server is unreachable or too old. A reload then requires another login.
+    // Storage is disabled, or the server is unreachable. A reload then requires another login.
   }
 }
 

@@ -16,13 +16,9 @@ const called = () => rollingBack() ? 'rollback' : 'upgrade'
 const named = version => version || '?'
 const self = () => status.members.find(m => m.id === status.observed_by)
 
-// sent returns the server's situation, or a fallback: after a rollback, an open page may reach an older server that
-// sends none.
-const sent = () => status.situation || { next: [], findings: [{ topic: 'run', headline: 'Status: ' + status.status,
-  severity: status.status === 'failed' ? 'critical' : 'info',
-  detail: sentence(status.waiting?.message || status.final_state) + ' This server is older than the page: reload it.' }] }
+const sent = () => status.situation
 const steps = () => sent().next || []
-const advised = verb => !status.situation || steps().some(step => step.command?.[0] === verb)
+const advised = verb => steps().some(step => step.command?.[0] === verb)
 const has = (m, topic) => sent().findings.some(f => f.topic === topic && f.members?.includes(m.id))
 
 // A standalone server may restart before it has reported its turn.

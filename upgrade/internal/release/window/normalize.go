@@ -17,8 +17,8 @@ var (
 	offset     = lazy.Regexp(`(?i)^(?:UTC|GMT)(?:([+-]\d\d?)(?::?00)?)?$`)
 )
 
-// Normalize rewrites common spellings, such as Mon..Fri, 2am, 02:00-04:00, 1d, utc and UTC+2, into the syntax of Parse,
-// which older library versions also read. It leaves anything else for Parse to validate.
+// Normalize rewrites common spellings, such as Mon..Fri, 2am, 02:00-04:00, 1d, utc and UTC+2, into the syntax of Parse.
+// It leaves anything else for Parse to validate.
 func Normalize(text string) string {
 	words := strings.Fields(gap().ReplaceAllString(plaintext.Value(text), "$1$2$3$4"))
 	for i, word := range words {

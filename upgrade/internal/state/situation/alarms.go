@@ -42,24 +42,6 @@ func MemberAlarms(report *api.PeerReport) []api.Alarm {
 	return alarms
 }
 
-// Alarms returns the alarms of s.
-func Alarms(s *api.Status) []api.Alarm {
-	if s.Alarms != nil {
-		return s.Alarms
-	}
-
-	// An older server sends no list, so collect the alarms from the other fields.
-	var alarms []api.Alarm
-	if canary := analysis(s); canary.Alarm != "" {
-		alarms = append(alarms, api.Alarm{Source: AlarmCanary, Version: canary.Evidence.Version, Text: canary.Alarm})
-	}
-	for _, m := range s.Members {
-		report := api.PeerReport{Member: m.ID, Version: m.Version, Bake: m.Bake, Damaged: m.Damaged}
-		alarms = append(alarms, MemberAlarms(&report)...)
-	}
-	return alarms
-}
-
 // AlarmOn reports whether one of alarms blames the release version. Damage belongs to its member instead.
 func AlarmOn(alarms []api.Alarm, version string) bool {
 	return slices.ContainsFunc(alarms, func(alarm api.Alarm) bool {
@@ -82,12 +64,12 @@ func targetIsFailing(s *api.Status) bool {
 	evidence := analysis(s).Evidence
 	allRequestsFailed := evidence.After.Requests > 0 && evidence.After.Failed == evidence.After.Requests
 	if !IsRollback(s.Run) {
-		return len(Alarms(s)) > 0 || allRequestsFailed
+		return len(s.Alarms) > 0 || allRequestsFailed
 	}
 
 	// The target of a rollback is not to blame for the alarms and failures that the other release has left behind.
 	failedOnTarget := allRequestsFailed && evidence.Version == s.Run.To
-	return AlarmOn(Alarms(s), s.Run.To) || AwaitsVerdict(s) || failedOnTarget
+	return AlarmOn(s.Alarms, s.Run.To) || AwaitsVerdict(s) || failedOnTarget
 }
 
 // Installed reports whether the archive with that digest is the target of a finished upgrade, and every member runs it.

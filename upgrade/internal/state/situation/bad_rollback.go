@@ -66,7 +66,7 @@ func targetIsBad(s *api.Status) bool {
 	if !IsRollback(s.Run) {
 		return false
 	}
-	return AlarmOn(Alarms(s), s.Run.To) || value(s.Run.Reason) == reasons.PutBack
+	return AlarmOn(s.Alarms, s.Run.To) || value(s.Run.Reason) == reasons.PutBack
 }
 
 // lastGood returns the last release that proved healthy, or "" if the server names none.
@@ -82,7 +82,7 @@ func (p *plan) leaveBadVersion() {
 	status := &p.Status
 
 	if good := lastGood(status); good != "" {
-		if good != Target(status) && len(Alarms(status)) > 0 {
+		if good != Target(status) && len(status.Alarms) > 0 {
 			p.rollBackTo(good, "roll back to "+good+", the last good release")
 		}
 		return
@@ -96,7 +96,7 @@ func (p *plan) leaveBadVersion() {
 func (p *plan) leaveBadTarget() {
 	status := &p.Status
 	rollback := status.Run
-	targetHasAlarm := AlarmOn(Alarms(status), rollback.To)
+	targetHasAlarm := AlarmOn(status.Alarms, rollback.To)
 
 	// The origin is the version that the rollback left (From). It is no way out if it was failing too (Troubled), or if
 	// a member lacks it. A fleet reinstalls the binary on such members.

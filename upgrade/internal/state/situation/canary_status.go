@@ -68,7 +68,7 @@ func (m *moment) canaryFindings() []Finding {
 	}
 
 	// The canary alarm of an earlier release still matters while that release runs.
-	for _, alarm := range Alarms(status) {
+	for _, alarm := range status.Alarms {
 		reportedAbove := canary.Alarm != "" && alarm.Version == evidence.Version
 		if alarm.Source == AlarmCanary && !reportedAbove {
 			add(Critical, nil, alarm.Version+", which still runs, has raised an alarm", alarm.Text)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // The topics of findings, besides the kinds of a Trouble.
@@ -315,4 +316,9 @@ func (m *moment) versions() []string {
 	}
 	slices.Sort(versions)
 	return slices.Compact(versions)
+}
+
+// Failure returns why the run has failed.
+func Failure(s *api.Status) string {
+	return cmp.Or(runOf(s).Message, "the "+Kind(s.Run)+" did not finish")
 }

@@ -45,7 +45,7 @@ func (m *moment) partOfRollback(trouble Trouble) bool {
 // Otherwise it returns "".
 func (m *moment) versionToStayOn() string {
 	versions := m.versions()
-	if m.RolledBack == "" || len(versions) != 1 || versions[0] == m.RolledBack || len(Alarms(&m.Status)) > 0 {
+	if m.RolledBack == "" || len(versions) != 1 || versions[0] == m.RolledBack || len(m.Alarms) > 0 {
 		return ""
 	}
 	for _, trouble := range m.troubles {

@@ -204,7 +204,7 @@ func (m *moment) judgeService(member *api.StatusMember) {
 	if m.Fleet != nil {
 		severity = Warning
 	}
-	reason := NotServing(status, member)
+	reason := member.NotServing
 	tooFewAvailable := waitsFor(status, reasons.TooManyDown) || waitsFor(status, reasons.QuorumAtRisk)
 
 	switch {
@@ -280,8 +280,8 @@ func (m *moment) judgeBusy(member *api.StatusMember) {
 
 // judgeVersion adds a problem if member runs an unexpected version, or one that is still on trial.
 func (m *moment) judgeVersion(member *api.StatusMember) {
-	if expected := Expected(&m.Status, member); expected != "" {
-		m.reportDrift(member, expected)
+	if member.Expected != "" {
+		m.reportDrift(member, member.Expected)
 	}
 	if member.OnTrial {
 		m.report(member, OnTrial, Warning, "is still on trial with "+member.Version,

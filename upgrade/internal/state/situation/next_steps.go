@@ -188,13 +188,7 @@ func migrationNeedsFix(s *api.Status) bool {
 // rollback adds the step to roll back, if the server allows it and it is advisable.
 func (p *plan) rollback() {
 	status := &p.Status
-	if !Allows(status, "rollback") && !resumesRollback(status) {
-		return
-	}
-	if status.Rollback != nil && !p.rollbackAdvisable() {
-		return
-	}
-	if nothingToUndo(status) {
+	if !Allows(status, "rollback") || !p.rollbackAdvisable() {
 		return
 	}
 	p.add(describeRollback(status), RollbackCommand(status)...)
@@ -202,7 +196,7 @@ func (p *plan) rollback() {
 
 // describeRollback returns the text of the step that rolls back to the default target.
 func describeRollback(s *api.Status) string {
-	target := cmp.Or(Target(s), "the previous version")
+	target := Target(s)
 	upgradeSucceeded := Finished(s) && !IsRollback(s.Run) && analysis(s).Alarm == ""
 
 	var text string
@@ -216,7 +210,7 @@ func describeRollback(s *api.Status) string {
 	}
 
 	// A fleet skips the members that cannot roll back. Its command does not name them, so this text must.
-	if unable := rollbackOf(s).Cannot; s.Fleet != nil && len(unable) > 0 {
+	if unable := RollbackOf(s).Cannot; s.Fleet != nil && len(unable) > 0 {
 		return text + "; " + names(unable) + " may not keep it"
 	}
 	if leftUnready(s) {
@@ -231,8 +225,8 @@ func (p *plan) rollbackAdvisable() bool { return p.advisable(Target(&p.Status)) 
 // advisable reports whether the status may suggest a rollback to the version target.
 func (p *plan) advisable(target string) bool {
 	status := &p.Status
-	raisedAlarm := IsRollback(p.Run) && AlarmOn(Alarms(status), target)
-	replacedUnderAlarm := Finished(status) && p.Rollback != nil && p.Rollback.Unhealthy == target
+	raisedAlarm := IsRollback(p.Run) && AlarmOn(status.Alarms, target)
+	replacedUnderAlarm := Finished(status) && RollbackOf(status).Unhealthy == target
 
 	facts := reversal.Facts{
 		reversal.NoTarget:   target == "",

@@ -58,7 +58,8 @@ func runOf(s *api.Status) *api.StatusRun { return cmp.Or(s.Run, &api.StatusRun{}
 func feedOf(s *api.Status) *api.StatusFeed { return cmp.Or(s.Feed, &api.StatusFeed{}) }
 
 // rollbackOf returns what s reports about a possible rollback, or an empty report. It never returns nil.
-func rollbackOf(s *api.Status) *api.StatusRollback { return cmp.Or(s.Rollback, &api.StatusRollback{}) }
+// RollbackOf returns what a rollback would do. It is empty for a stale status, which does not tell.
+func RollbackOf(s *api.Status) *api.StatusRollback { return cmp.Or(s.Rollback, &api.StatusRollback{}) }
 
 // Cancelling reports whether the run is being cancelled, or was cancelled and is about to be removed.
 func Cancelling(s *api.Status) bool { return value(s.Phase) == "cancelling" }
@@ -159,8 +160,8 @@ func anyRuns(s *api.Status, version string) bool {
 
 // OffTarget reports whether a member runs a version other than the target of the run.
 func OffTarget(s *api.Status, m *api.StatusMember) bool {
-	// After a finished run, the server has the verdict. Older servers, whose status has no Rollback section, do not.
-	if s.Rollback != nil && Finished(s) && m.Healthy {
+	// After a finished run, the server has the verdict, unless its status is stale.
+	if !s.Stale && Finished(s) && m.Healthy {
 		return m.Expected != ""
 	}
 

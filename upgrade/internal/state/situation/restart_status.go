@@ -29,7 +29,7 @@ func DownAfterRestart(s *api.Status) bool {
 	}
 
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		if m.ID != restart.Turn.Member || NotServing(s, &m) == "" {
+		if m.ID != restart.Turn.Member || m.NotServing == "" {
 			return false
 		}
 		// An outage that began long after the restart ended has another cause.

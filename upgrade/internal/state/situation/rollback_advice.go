@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
@@ -38,7 +39,7 @@ func Undoes(s *api.Status) bool {
 
 // Further reports whether a rollback has finished, and members keep an even older version, to which an operator can
 // roll back by naming it with --to.
-func Further(s *api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
+func Further(s *api.Status) bool { return RollbackOf(s).Further }
 
 // TargetTooOld reports whether the rollback target cannot read the shared data of a fleet.
 func TargetTooOld(s *api.Status) bool { return tooOld(s, Target(s)) }
@@ -93,17 +94,12 @@ func RollbackWarnings(s *api.Status) []string {
 		warn(target + " may crash or lose writes: " + s.Run.NoRollback + ". Prefer a fixed release.")
 	}
 
-	if rollback := s.Rollback; rollback != nil {
-		if target != "" && rollback.Unhealthy == target {
-			warn(target + " was replaced under an alarm.")
-		}
-		if good := rollback.LastGood; good != "" && good != target {
-			warn(good + " is the last good release, and --to " + good + " restores it.")
-		}
-		if slices.Contains(rollback.Unobserved, target) {
-			warn(target + " seems to have an earlier version of the library, which does not observe a rollback: " +
-				"check its requests and data yourself afterwards.")
-		}
+	rollback := RollbackOf(s)
+	if target != "" && rollback.Unhealthy == target {
+		warn(target + " was replaced under an alarm.")
+	}
+	if good := rollback.LastGood; good != "" && good != target {
+		warn(good + " is the last good release, and --to " + good + " restores it.")
 	}
 
 	if text := revokedKeyWarning(s); text != "" {
@@ -120,11 +116,6 @@ func revokedKeyWarning(s *api.Status) string {
 		// A member matters only if it would roll back to a binary whose key it no longer trusts.
 		if len(member.Revoked) == 0 || member.Previous == nil || Excluded(s, &member) {
 			continue
-		}
-
-		// If the status names no target, this member's previous version stands in for it.
-		if target == "" {
-			target = *member.Previous
 		}
 		if *member.Previous == target {
 			keys = append(keys, member.Revoked...)
@@ -154,13 +145,13 @@ func leftUnready(s *api.Status) bool {
 
 // Irreversible reports whether an irreversible data migration (NoWayBack) rules out any rollback.
 func Irreversible(s *api.Status) bool {
-	return s.Rollback != nil && Target(s) == "" && len(s.Rollback.Cannot) > 0
+	return Target(s) == "" && len(RollbackOf(s).Cannot) > 0
 }
 
 // RollbackCommand returns the words of the rollback command to suggest to the operator, with the flags that the server
 // would require and the options of the last run. Outside fleets, it excludes members that cannot roll back.
 func RollbackCommand(s *api.Status) []string {
-	rollback := rollbackOf(s)
+	rollback := RollbackOf(s)
 
 	words := []string{"rollback"}
 	mustNameTarget := rollback.Further || slices.Contains(rollback.ByName, rollback.To)
@@ -186,3 +177,65 @@ func lostRollback(s *api.Status) string { return cmp.Or(s.Fleet, &api.StatusFlee
 
 // restoreCommand returns the rollback command that also restores the pre-upgrade data.
 func restoreCommand(s *api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
+
+// Target returns the version that a rollback would go to; "" if there is none, or the status is stale.
+func Target(s *api.Status) string { return RollbackOf(s).To }
+
+// MayRestoreRejected reports whether a rollback may actually move forward, to a release that was itself rolled back, so
+// that it should not be suggested.
+func MayRestoreRejected(s *api.Status) bool {
+	if RollbackOf(s).Forward {
+		return true
+	}
+
+	// Forward covers neither a target that the operator has named, nor versions that cannot be ordered.
+	target := Target(s)
+	if target == "" || lostRollback(s) != "" {
+		return false
+	}
+
+	if IsRollback(s.Run) {
+		return mayBeRejectedAfterRollback(s, target)
+	}
+
+	if Undoes(s) && target == s.Run.From {
+		return false // it undoes the last upgrade
+	}
+	return compareWithRunning(s, target) > 0 // the target is newer than the running versions
+}
+
+// mayBeRejectedAfterRollback reports whether target may be a rejected release, given that the last run was a rollback.
+func mayBeRejectedAfterRollback(s *api.Status, target string) bool {
+	switch target {
+	case s.Run.To:
+		return false // the last rollback has restored it
+	case s.Run.From:
+		return true // the last rollback has rejected it
+	}
+	return compareWithRunning(s, target) >= 0 // only a release older than a running version is safe
+}
+
+// compareWithRunning returns -1 if target is older than any of the running versions. Otherwise it returns 1 if target
+// is newer than any of them, and else 0. It ignores versions that cannot be ordered.
+func compareWithRunning(s *api.Status, target string) int {
+	result := 0
+	for running := range s.Versions {
+		order, ordered := version.Compare(target, running)
+		if ordered && order < 0 {
+			return -1
+		}
+		if ordered && order > 0 {
+			result = 1
+		}
+	}
+	return result
+}
+
+// tooOld reports whether a version is known to be too old for the shared data of a fleet.
+func tooOld(s *api.Status, v string) bool {
+	if s.Fleet == nil || s.Fleet.Oldest == "" {
+		return false
+	}
+	order, ok := version.Compare(v, s.Fleet.Oldest)
+	return ok && order < 0
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -30,10 +31,13 @@ func CountServing(s *api.Status) Serving {
 
 	membersByReason := map[string][]string{}
 	for _, member := range s.Members {
-		reason := NotServing(s, &member)
+		reason := member.NotServing
 		if reason == "" {
 			serving.Count++
 			continue
+		}
+		if reason == reasons.MemberUnhealthy && inRestart(s, member.ID) {
+			reason = reasons.NotBackYet
 		}
 		membersByReason[reason] = append(membersByReason[reason], member.ID)
 	}

@@ -1,7 +1,7 @@
 // Package situation decides what a status means: its state and severity, which members serve, what is wrong, and
 // what to do next. The commands, the page, the notifications and the alert rules only present that.
 //
-// The package is pure, and its results are never stored. It decides by fields; only legacy.go reads sentences.
+// The package is pure, and its results are never stored. It decides by fields, and not by sentences.
 // Its texts quote the server unescaped, so escape them for the place where they are shown.
 package situation
 
@@ -233,7 +233,7 @@ func (m *moment) stateDuringRestart() State {
 		return StateWorking
 	case m.anyMemberWith(Unresponsive):
 		return StateStalled
-	case Holder(restart) != "" && len(Alarms(&m.Status)) > 0:
+	case Holder(restart) != "" && len(m.Alarms) > 0:
 		// A reservation may last for hours, and must not hide an alarm for that long.
 		return StateAlarm
 	default:
@@ -280,7 +280,7 @@ func (m *moment) stateBetweenRuns() State {
 
 // hasAlarm reports whether there is an alarm for the whole cluster, or for one of the members that m describes.
 func (m *moment) hasAlarm() bool {
-	for _, alarm := range Alarms(&m.Status) {
+	for _, alarm := range m.Alarms {
 		if alarm.Member == "" {
 			return true
 		}

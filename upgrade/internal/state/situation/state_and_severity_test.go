@@ -63,6 +63,7 @@ func TestWorstFactLeads(t *testing.T) {
 			s.Fleet = &api.StatusFleet{MinAvailable: 3}
 			s.Members[0].State = "restarting"
 			s.Members[0].Healthy = false
+			s.Members[0].NotServing = "NotBackYet"
 			s.Members[0].Since = &since
 		}
 	}
@@ -95,8 +96,13 @@ func TestWorstFactLeads(t *testing.T) {
 			wantSteps:   []string{"commit", "rollback"},
 		},
 		{
-			name:        "outdated, from a released server",
-			edit:        func(s *api.Status) { s.Fleet = &api.StatusFleet{Oldest: "1.2.0"} },
+			name: "outdated",
+			edit: func(s *api.Status) {
+				s.Fleet = &api.StatusFleet{Oldest: "1.2.0"}
+				for i := range s.Members {
+					s.Members[i].NotServing = "Outdated"
+				}
+			},
 			want:        summary{state: "unavailable", severity: "critical", topic: "serving"},
 			wantServing: 0,
 			wantSteps:   []string{"FILE"},
@@ -106,14 +112,18 @@ func TestWorstFactLeads(t *testing.T) {
 			edit: func(s *api.Status) {
 				s.Fleet = &api.StatusFleet{}
 				s.Members[0].Healthy = false
+				s.Members[0].NotServing = "MemberUnhealthy"
 			},
 			want:        summary{state: "ok", severity: "warning", topic: "not answering"},
 			wantServing: 2,
 			wantSteps:   []string{"commit", "rollback"},
 		},
 		{
-			name:        "a damaged replica",
-			edit:        func(s *api.Status) { s.Members[1].Damaged = "1.0.9 rejected log entry 7" },
+			name: "a damaged replica",
+			edit: func(s *api.Status) {
+				s.Members[1].Damaged = "1.0.9 rejected log entry 7"
+				s.Alarms = []api.Alarm{{Source: AlarmDamage, Member: "m2", Text: s.Members[1].Damaged}}
+			},
 			want:        summary{state: "alarm", severity: "critical", topic: "damaged"},
 			wantServing: 3,
 			wantSteps:   []string{"manual", "repaired", "rollback"},

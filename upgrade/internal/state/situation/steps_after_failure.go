@@ -70,7 +70,7 @@ func retryCommand(s *api.Status, ways Recovery) []string {
 	}
 
 	command = append(command, "--skip-check", failedBefore)
-	if failedNextUpgrade(s) {
+	if s.Run.FailedNextUpgrade {
 		// Otherwise the same binary fails in the same way.
 		command = append(command, "--skip-check", nextUpgrade)
 	}
@@ -164,7 +164,7 @@ func (p *plan) completeRollback(retry []string) {
 
 	binaryLost := reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning ||
 		reason == reasons.PreviousChanged
-	othersCanRollBack := len(rollbackOf(status).Members) > 0
+	othersCanRollBack := len(RollbackOf(status).Members) > 0
 	if binaryLost && othersCanRollBack && member != "" {
 		command := slices.Concat(retry, repeatedFlags(status, []string{member}))
 		p.add("roll back without "+member, command...)
@@ -186,8 +186,22 @@ func stuckOnRelease(s *api.Status, id string) bool {
 		if m.ID != id || m.Version != s.Run.To {
 			return false
 		}
-		reason := NotServing(s, &m)
+		reason := m.NotServing
 		downAfterMigration := reason != "" && m.NoWayBack
 		return reason == reasons.ServerNotReady || downAfterMigration
 	})
+}
+
+// failedForData reports whether a rollback may have failed because the old version cannot read the current data, so
+// that repeating it with --restore-data might help.
+func failedForData(s *api.Status) bool {
+	if !IsRollback(s.Run) || s.Run.RestoreData {
+		return false
+	}
+
+	switch value(s.Run.Reason) {
+	case reasons.RestartFailed, reasons.PrepareFailed, reasons.PutBack, reasons.DataNotReadable:
+		return true
+	}
+	return false
 }

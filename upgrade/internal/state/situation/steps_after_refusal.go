@@ -28,7 +28,7 @@ func AfterRefusal(s api.Status, verb string, refusal *api.Refusal, excluded ...s
 // afterMissingBinary returns the step after a rollback was refused for lack of a usable previous binary. excluded has
 // the members that the request already left out.
 func afterMissingBinary(s *api.Status, refusal *api.Refusal, excluded []string) Step {
-	rollback := rollbackOf(s)
+	rollback := RollbackOf(s)
 
 	// If a single member has refused, the others may be able to roll back without it.
 	leftOut := append([]string{refusal.Member}, excluded...)
@@ -70,7 +70,7 @@ func afterUnreadableData(s *api.Status, member string) Step {
 	if Working(s) && Migration(s) == "" {
 		return step(cancelFirst, "cancel")
 	}
-	if hasCopy(s, member, rollbackOf(s).To) {
+	if hasCopy(s, member, RollbackOf(s).To) {
 		return step(restoreCopy, restoreCommand(s)...)
 	}
 	return step("stay on this version, or install a newer release", startCommand(s, File)...)

@@ -107,7 +107,7 @@ func (p *plan) membersStuckBehind() []string {
 
 // notServing returns the IDs of the members that are out of service for reason.
 func (p *plan) notServing(reason string) []string {
-	return ids(&p.Status, func(m api.StatusMember) bool { return NotServing(&p.Status, &m) == reason })
+	return ids(&p.Status, func(m api.StatusMember) bool { return m.NotServing == reason })
 }
 
 // whileStaged adds the steps for an archive that is staged.

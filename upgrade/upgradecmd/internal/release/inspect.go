@@ -27,7 +27,7 @@ func (t Config) inspect() *cobra.Command {
 --pub, signatures are listed but not verified. Exits 0 if a server with these
 keys would accept the archive, 3 if it is invalid, and 6 if it is not trusted.
 With --binary, the argument is a binary, which is not started: show the version
-of the upgrade library in it, and what that version lacks.`)
+of the upgrade library in it.`)
 	cmd.Flags().Bool("binary", false, "show the library version of a binary instead")
 	cmd.Flags().StringArray("pub", nil, "trusted public key or key file (repeatable)")
 	cmd.Flags().String("program", "", "name of the server binary in the archive (default: detected)")

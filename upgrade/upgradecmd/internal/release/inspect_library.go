@@ -17,9 +17,8 @@ import (
 )
 
 type binaryResult struct {
-	File    string   `json:"file"`
-	Library string   `json:"library_version"`
-	Lacks   []string `json:"lacks,omitempty"`
+	File    string `json:"file"`
+	Library string `json:"library_version"`
 }
 
 // inspectBinary implements inspect --binary, which reports the library version of a binary without starting it. The
@@ -46,29 +45,14 @@ func inspectBinary(s *Session, args []string) error {
 		return fmt.Errorf("read the binary: %w", err)
 	}
 	if library == "" {
-		return fmt.Errorf("%s shows no library version: it lacks this library, has an unreleased version of it, or is "+
-			"compressed; unpack it first, or omit --binary for a release archive", term.Clean(file))
+		return fmt.Errorf("%s shows no library version: it lacks this library, has a version older than %s, or is "+
+			"compressed; unpack it first, or omit --binary for a release archive", term.Clean(file), features.OldestLibrary)
 	}
 
-	result := binaryResult{
-		File:    file,
-		Library: library,
-		Lacks:   features.LacksOf(library, features.AnySetup, features.AnyRole),
-	}
-	s.Result(result, func() []string { return binaryText(s, result) })
+	s.Result(binaryResult{File: file, Library: library}, func() []string {
+		return []string{term.Clean(file) + " was built with library version " + library + "."}
+	})
 	return nil
-}
-
-// binaryText returns the output of inspect --binary.
-func binaryText(s *Session, r binaryResult) []string {
-	lines := []string{term.Clean(r.File) + " was built with library version " + r.Library + "."}
-	if len(r.Lacks) > 0 {
-		lines = append(lines, "Unlike "+features.LibraryVersion+", that version:")
-	}
-	for _, lack := range r.Lacks {
-		lines = append(lines, term.Wrap("- ", "  ", lack, s.View.Width)...)
-	}
-	return lines
 }
 
 // serverLibraries returns the library versions of the binaries named program in an archive, by their paths. It omits

@@ -51,7 +51,7 @@ func hasZones(s *api.Status) bool {
 // ("silent" if it does not respond), whether it has the archive if a release is staged, and otherwise its upgrade step.
 func stateWord(s *api.Status, m *api.StatusMember) string {
 	switch {
-	case situation.Idle(*s) && m.Healthy && situation.NotServing(s, m) != "":
+	case situation.Idle(*s) && m.Healthy && m.NotServing != "":
 		return "unavailable"
 	case situation.Idle(*s) && m.Healthy:
 		return "healthy"

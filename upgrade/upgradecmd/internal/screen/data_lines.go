@@ -111,37 +111,6 @@ func dataPlain(v term.View, s *api.Status) (lines []string) {
 	return lines
 }
 
-// RollbackData returns warnings for the prompt before a rollback to the version to. If restore (--restore-data) is set,
-// they name the members whose data is replaced by its pre-upgrade copy. Otherwise they name those whose previous binary
-// will not check that it can read the current data.
-func RollbackData(s *api.Status, to string, restore bool) (texts []string) {
-	for _, m := range s.Members {
-		if m.Data == nil || deref(m.Previous) != to {
-			continue
-		}
-
-		dataCopy := m.Data.CopyFor(to)
-		switch {
-		case restore && dataCopy != nil:
-			texts = append(texts, RestoreText(onMember(s, &m), *dataCopy))
-		case !restore && m.Data.PreviousUnchecked:
-			texts = append(texts, term.Clean(to)+onMember(s, &m)+
-				" has an earlier version of the library, and does not check the data at its start.")
-		}
-	}
-	return texts
-}
-
-// plannedData returns an upgrade plan's notes on how the application's data is protected for a rollback, or a warning
-// if the server is too old to provide any.
-func plannedData(p *api.PlanReport) []string {
-	if p.Data == nil {
-		return []string{p.From +
-			" has an earlier version of the library: if a rollback starts it, it does not check whether it can read the data"}
-	}
-	return p.Data
-}
-
 // RestoreText explains what happens to the current data when the copy f is restored. where is "" or " on ID".
 func RestoreText(where string, f api.DataFile) string {
 	text := "The data" + where + " is replaced by its copy " + fileText(f) + "."
@@ -149,4 +118,15 @@ func RestoreText(where string, f api.DataFile) string {
 		return text + " That copy is EMPTY: all data is set aside, and kept until a commit."
 	}
 	return text + " Later writes are set aside, and kept until a commit."
+}
+
+// RestoreTexts returns a warning for each member whose data is replaced by its pre-upgrade copy, in a rollback with
+// --restore-data to the version to.
+func RestoreTexts(s *api.Status, to string) (texts []string) {
+	for _, m := range s.Members {
+		if dataCopy := m.Data.CopyFor(to); dataCopy != nil && deref(m.Previous) == to {
+			texts = append(texts, RestoreText(onMember(s, &m), *dataCopy))
+		}
+	}
+	return texts
 }

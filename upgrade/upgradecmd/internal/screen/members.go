@@ -256,7 +256,7 @@ func memberSign(v term.View, s *api.Status, m *api.StatusMember) string {
 	// The running binary was replaced or deleted on disk.
 	case m.AtPath != "":
 		return v.Failed()
-	case !situation.InFlight(m.State) && situation.NotServing(s, m) != "":
+	case !situation.InFlight(m.State) && m.NotServing != "":
 		return v.Failed()
 	case m.State == string(tracking.Done), m.State == string(tracking.Skipped):
 		return v.OK()
@@ -351,7 +351,7 @@ func memberUntil(v term.View, s *api.Status, m *api.StatusMember) string {
 		return v.Yellow("not healthy for " + term.SpanText(v.Now.Sub(*m.Ill)))
 	case !m.Healthy:
 		return v.Yellow("not healthy")
-	case situation.NotServing(s, m) != "":
+	case m.NotServing != "":
 		return v.Yellow("not serving")
 	}
 	return ""

@@ -105,9 +105,9 @@ func conditional(s *api.Status, st situation.Step) bool {
 		return true
 	case situation.Working(s) && st.Command[0] == "retry":
 		return true
-	case len(situation.Alarms(s)) > 0 && st.Command[0] == "resume": // overrules the alarm
+	case len(s.Alarms) > 0 && st.Command[0] == "resume": // overrules the alarm
 		return true
-	case situation.Finished(s) && len(situation.Alarms(s)) == 0 && st.Command[0] == "rollback": // only if needed
+	case situation.Finished(s) && len(s.Alarms) == 0 && st.Command[0] == "rollback": // only if needed
 		return true
 	case s.RolledBack != "" && st.Command[0] == "unstage": // only for an operator who wants no fix
 		return true

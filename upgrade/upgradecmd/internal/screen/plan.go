@@ -158,8 +158,7 @@ func planCost(v term.View, p *api.PlanReport) (lines []string) {
 		lines = []string{""}
 	}
 	return slices.Concat(lines, planRows(v, "Cost", p.Cost...), planRows(v, "Rollback", p.WayBack),
-		planRows(v, "Data", plannedData(p)...), planRows(v, "After", p.Bake...),
-		planLibraries(v, p.OlderLibraries))
+		planRows(v, "Data", p.Data...), planRows(v, "After", p.Bake...))
 }
 
 // planStandalone formats the planned version change of a standalone server.

@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -30,7 +31,7 @@ const (
 // Line filters the event log of a large cluster's upgrade. It returns the line to print for l, and false if l is
 // suppressed.
 func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
-	l.Text = ServerText(v, situation.WithoutFailureCount(l.Text))
+	l.Text = ServerText(v, withoutFailureCount(l.Text))
 
 	switch l.Type {
 	case "wave.started", "member.done", "member.joined", "member.left", "member.caught-up":
@@ -110,4 +111,10 @@ func progressSummary(s *api.Status) string {
 		text += ", wave " + waveText(w)
 	}
 	return text + leftSuffix(s)
+}
+
+// withoutFailureCount reduces the transcript line of a tolerated failure to its cause. Other lines are unchanged.
+func withoutFailureCount(line string) string {
+	_, cause, _ := strings.Cut(line, "the run goes on without it: ")
+	return cmp.Or(cause, line)
 }

@@ -166,16 +166,16 @@ func memberPlain(s *api.Status, m api.StatusMember, cannotRollBack bool) string 
 	if m.AtPath != "" {
 		line += "  at_path=" + term.Clean(m.AtPath)
 	}
-	if version := situation.Expected(s, &m); version != "" {
-		line += "  expected_version=" + term.Clean(version)
+	if m.Expected != "" {
+		line += "  expected_version=" + term.Clean(m.Expected)
 	}
 	if cannotRollBack {
 		line += "  can_go_back=false"
 	}
 
 	// Only a healthy member needs a reason for not serving. An unhealthy one already has healthy=false.
-	if reason := situation.NotServing(s, &m); reason != "" && m.Healthy {
-		line += "  not_serving=" + term.Clean(reason)
+	if m.NotServing != "" && m.Healthy {
+		line += "  not_serving=" + term.Clean(m.NotServing)
 	}
 	return line
 }
