@@ -24,7 +24,7 @@ func TestNoOptionIsIgnored(t *testing.T) {
 		refused(request+"?dry_run=1", "", "dry_run")
 		refused(request+"?skip=5%", "", "cannot be read")
 		refused(request+"?skip=a;plan=b", "", "cannot be read")
-		if !strings.Contains("POST /stage POST /latest POST /auto", request) { // an archive, and no Subscriber
+		if !strings.Contains("POST /stage POST /latest POST /auto", request) { // an archive, and no feed
 			refused(request, `{"dry_run":true}`, "dry_run")
 		}
 	}

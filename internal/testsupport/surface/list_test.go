@@ -7,47 +7,23 @@ import (
 	"strings"
 )
 
-// A lister describes the public API, with one line per fact.
-type lister struct {
-	names map[*types.TypeName]string // the canonical name of each of our public types
-	lines map[string]bool
-}
+// A lister is a set of facts about the public API, one on each line.
+type lister map[string]bool
 
-// list returns the public API of packages. A type with several names, because it moved and left an alias, gets the name
-// that kept uses.
-func list(packages []*types.Package, kept []string) map[string]bool {
-	l := lister{names: map[*types.TypeName]string{}, lines: map[string]bool{}}
-	known := map[string]bool{}
-	for _, line := range kept {
-		name, what, _ := strings.Cut(line, " ")
-		if strings.HasPrefix(what, "type ") && !strings.HasPrefix(what, "type = ") {
-			known[name] = true
-		}
-	}
-	each := func(do func(name string, o types.Object)) {
-		for _, p := range packages {
-			for _, name := range p.Scope().Names() {
-				if o := p.Scope().Lookup(name); o.Exported() {
-					do(qualified(o), o)
-				}
+// list returns the facts about the exported names of packages.
+func list(packages []*types.Package) lister {
+	l := lister{}
+	for _, p := range packages {
+		for _, name := range p.Scope().Names() {
+			if o := p.Scope().Lookup(name); o.Exported() {
+				l.object(qualified(o), o)
 			}
 		}
 	}
-	each(func(name string, o types.Object) {
-		if _, isType := o.(*types.TypeName); !isType {
-			return
-		}
-		if t, ok := types.Unalias(o.Type()).(*types.Named); ok && isOurs(t.Obj().Pkg().Path()) {
-			if _, named := l.names[t.Obj()]; !named || known[name] {
-				l.names[t.Obj()] = name
-			}
-		}
-	})
-	each(l.object)
-	return l.lines
+	return l
 }
 
-func (l lister) add(format string, args ...any) { l.lines[fmt.Sprintf(format, args...)] = true }
+func (l lister) add(format string, args ...any) { l[fmt.Sprintf(format, args...)] = true }
 
 func (l lister) object(name string, o types.Object) {
 	switch o := o.(type) {
@@ -103,16 +79,13 @@ func (l lister) field(s *types.Struct, i int) string {
 	return text
 }
 
-// text formats t canonically: without parameter names, and with one name for each type.
+// text formats t canonically: without parameter names, and with aliases resolved.
 func (l lister) text(t types.Type) string {
 	switch t := types.Unalias(t).(type) {
 	case *types.Basic:
 		return types.Typ[t.Kind()].String() // byte is uint8
 	case *types.Named:
-		name, ours := l.names[t.Obj()]
-		if !ours {
-			name = qualified(t.Obj())
-		}
+		name := qualified(t.Obj())
 		if name == "encoding/json/jsontext.Value" { // since Go 1.27, RawMessage is an alias of this type
 			name = "encoding/json.RawMessage"
 		}

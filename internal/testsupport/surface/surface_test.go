@@ -9,60 +9,52 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "add what is new to the list of the public surface")
+var (
+	update   = flag.Bool("update", false, "freeze the whole API, as for a release")
+	checkout = flag.String("checkout", "../../..", "the directory of the module to examine")
+)
 
-const golden = "testdata/surface.txt"
+const frozenFile = "testdata/surface.txt"
 
-// TestSurface checks that the API still has every line of the recorded list. New API may change until it is added to
-// the list, and lines are never removed.
+// TestSurface checks that the API still has every line of the frozen list, which holds the released names. New API may
+// change until it is released. With -v, the test logs the number of exported names.
 //
 // An interface is one line with all its methods, because applications implement ours, and adding a method breaks them
 // too. As in Go's compatibility promise, unkeyed struct literals and struct comparisons are not covered.
 func TestSurface(t *testing.T) {
-	data, err := os.ReadFile(golden)
+	packages, err := load(*checkout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var kept []string
-	if len(data) > 0 {
-		kept = strings.Split(strings.TrimSuffix(string(data), "\n"), "\n")
-	}
-	packages, err := load("../../..")
+	logCounts(t, packages)
+	present := slices.Sorted(maps.Keys(list(packages)))
+
+	frozen, err := os.ReadFile(frozenFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := list(packages, kept)
-	for _, line := range kept {
-		if lines[line] {
+	for line := range strings.Lines(string(frozen)) {
+		line = strings.TrimSpace(line)
+		if slices.Contains(present, line) {
 			continue
 		}
 		t.Errorf("gone: %s", line)
+
 		name, _, _ := strings.Cut(line, " ")
-		for _, now := range slices.Sorted(maps.Keys(lines)) {
+		for _, now := range present {
 			if strings.HasPrefix(now, name+" ") {
-				t.Errorf("      now %s", now)
+				t.Logf("now:  %s", now)
 			}
 		}
-		if strings.HasPrefix(line, name+" type interface{") {
-			t.Errorf("%s is frozen: give a new method a small interface of its own, as httpapi.Historian is", name)
-		}
 	}
-	for _, line := range kept {
-		delete(lines, line)
+	if t.Failed() {
+		t.Fatalf("This breaks programs. If users gain, delete these lines from %s, and add an upgrade step to "+
+			"the changelog.", frozenFile)
 	}
-	switch {
-	case t.Failed():
-		t.Errorf("this breaks programs that use it: let it stay, beside what is new (-update takes nothing out of %s)",
-			golden)
-	case len(lines) == 0:
-	case *update:
-		kept = slices.AppendSeq(kept, maps.Keys(lines))
-		slices.Sort(kept)
-		if err := os.WriteFile(golden, []byte(strings.Join(kept, "\n")+"\n"), 0o666); err != nil {
+
+	if *update {
+		if err := os.WriteFile(frozenFile, []byte(strings.Join(present, "\n")+"\n"), 0o666); err != nil {
 			t.Fatal(err)
 		}
-	default:
-		t.Logf("%d lines are new, and free to change until `go test ./internal/testsupport/surface -update` adds them to %s:\n%s",
-			len(lines), golden, strings.Join(slices.Sorted(maps.Keys(lines)), "\n"))
 	}
 }
