@@ -251,7 +251,7 @@ func TestSums(t *testing.T) {
 		{"upper-case hex", strings.ToUpper(good), archive.BadSums, "line 1 has its digest in capitals"},
 		{"CRLF", strings.ReplaceAll(good, "\n", "\r\n"), archive.BadSums, "Windows line ends"},
 		{"byte-order mark", "\ufeff" + good, archive.BadSums, "byte-order mark"},
-		{"UTF-16", texttest.Saved(t, good)["PowerShell"], archive.BadSums, "UTF-16"},
+		{"UTF-16", texttest.Saved(t, good)["PowerShell"], archive.BadSums, "byte-order mark"},
 		{"escaped name", `\` + good, archive.BadSums, "backslash"},
 		{"names of Windows", strings.ReplaceAll(good, "/", `\`), archive.BadSums, "backslash"},
 		{"no final line feed", good[:len(good)-1], archive.BadSums, "no line end after its last line"},

@@ -214,7 +214,7 @@ func TestAcceptedTextsKeepTheirMeaning(t *testing.T) {
 
 // mangleText changes text as editors and copying may. inside reports whether a character was inserted within a line.
 func mangleText(t *testing.T, r *rand.Rand, text string) (saved string, inside bool) {
-	unseen := []string{" ", "\t", "\u00a0", "\u200b", "\u3000", "\ufeff"}
+	unseen := []string{" ", "\t", "\u00a0", "\u3000"}
 	var lines []string
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")

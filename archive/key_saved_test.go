@@ -31,13 +31,11 @@ func TestKeysAsSaved(t *testing.T) {
 	marred, marredSecret := texttest.Damaged(k.Public().Text()), texttest.Damaged(secret)
 	for name := range marred {
 		back, err := archive.ParsePublicKey(marred[name])
-		named := err != nil && strings.Contains(err.Error(), ": save ")
-		if back != k.Public() && !named {
+		if back != k.Public() && err == nil {
 			t.Errorf("public key, %s: %v, %v", name, back, err)
 		}
 		private, err := archive.ParsePrivateKey(marredSecret[name], "")
-		named = err != nil && strings.Contains(err.Error(), ": save ")
-		if private.Public() != k.Public() && !named {
+		if private.Public() != k.Public() && err == nil {
 			t.Errorf("secret key, %s: %v", name, err)
 		}
 	}
@@ -52,7 +50,7 @@ func TestReadPublicKey(t *testing.T) {
 	k := newKey(t)
 	file := filepath.Join(t.TempDir(), "release.pub")
 	writeFile(t, file, []byte("# of the build server\n"+k.Public().Text()))
-	for _, given := range []string{file, k.Public().String(), `"` + k.Public().String() + `"`} {
+	for _, given := range []string{file, k.Public().String()} {
 		if got, err := archive.ReadPublicKey(given); err != nil || got != k.Public() {
 			t.Errorf("%s: %v, %v", given, got, err)
 		}

@@ -39,14 +39,14 @@ func (k PublicKey) key() (minisign.PublicKey, error) {
 	return key, err
 }
 
-// ParsePublicKey parses a minisign public key. text is either the content of a key file, in any common encoding and
-// with any line endings, or only its base64 line.
+// ParsePublicKey parses a minisign public key. text is either the content of a key file, as any editor saves
+// it, or only its base64 line.
 func ParsePublicKey(text string) (PublicKey, error) {
 	if strings.TrimSpace(text) == "" {
 		return PublicKey{}, refuse(BadKey, "", "it is empty")
 	}
 
-	// keyLine strips comments and quotes. That leaves one line of a valid text, but any number of a malformed one.
+	// keyLine strips comments. That leaves one line of a valid text, but any number of a malformed one.
 	stripped := keyLine(text)
 
 	// A text without any public key may be the wrong file of the key pair.
@@ -57,12 +57,12 @@ func ParsePublicKey(text string) (PublicKey, error) {
 		return PublicKey{}, refuse(BadKey, "", "there is more than one public key in it; give each a file of its own")
 	}
 	if strings.ContainsAny(stripped, "\r\n") || stripped == "" {
-		return PublicKey{}, refuse(BadKey, "", withTextFault("a public key is one line of base64, optionally preceded by a comment line", text))
+		return PublicKey{}, refuse(BadKey, "", "a public key is one line of base64, optionally preceded by a comment line")
 	}
 
 	key, err := PublicKey{line: stripped}.key()
 	if err != nil {
-		return PublicKey{}, &Error{Reason: BadKey, Detail: withTextFault("this is not a minisign public key", text), Err: err}
+		return PublicKey{}, &Error{Reason: BadKey, Detail: "this is not a minisign public key", Err: err}
 	}
 	return publicKey(key), nil
 }
@@ -100,21 +100,12 @@ func publicKey(key minisign.PublicKey) PublicKey {
 	return PublicKey{id: formatKeyID(key.ID()), line: key.String()}
 }
 
-// withTextFault appends to the error text detail any problem of text that is hard to see, such as an invisible
-// character.
-func withTextFault(detail, text string) string {
-	if fault := plaintext.Fault([]byte(text)); fault != "" {
-		return detail + "; the text " + fault
-	}
-	return detail
-}
-
-// keyLine extracts the base64 part of a key, by removing comment lines and surrounding quotes.
+// keyLine extracts the base64 part of a key, by removing comment lines.
 func keyLine(text string) string {
 	var lines []string
 	for _, line := range plaintext.Lines([]byte(text)) {
 		if !strings.Contains(line, ":") { // "untrusted comment: ..."; base64 has none
-			lines = append(lines, plaintext.Cell(line))
+			lines = append(lines, line)
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -182,7 +173,7 @@ func ParsePrivateKey(text, password string) (PrivateKey, error) {
 		}
 		var key minisign.PrivateKey
 		if err := key.UnmarshalText(b); err != nil {
-			return PrivateKey{}, &Error{Reason: BadKey, Detail: withTextFault("this is not a minisign secret key", text), Err: err}
+			return PrivateKey{}, &Error{Reason: BadKey, Detail: "this is not a minisign secret key", Err: err}
 		}
 		return checkPrivate(key)
 	}

@@ -16,7 +16,7 @@ import (
 // maxCounter is the largest integer that every JSON reader keeps exactly.
 const maxCounter = 1 << 53
 
-// parseManifest parses and validates manifest.json, in any common text encoding. It must be a single object with only
+// parseManifest parses and validates manifest.json, as any editor saves it. It must be a single object with only
 // the keys of Manifest, each spelled exactly and used at most once.
 func parseManifest(b []byte) (Manifest, error) {
 	bad := func(err error) (Manifest, error) {
@@ -113,7 +113,6 @@ func checkSyntax(b []byte) error {
 
 	parsed := b[:syntax.Offset] // the parser stops after the offending byte
 	badByte, beforeBadByte := cutLastByte(parsed)
-	oddChar := describeOffendingChar(b, syntax) // "" if the parser has stopped at an ordinary character
 
 	var why string
 	switch {
@@ -121,16 +120,6 @@ func checkSyntax(b []byte) error {
 		why = "there is a comment, which JSON does not have"
 	case badByte == '}' && bytes.HasSuffix(beforeBadByte, []byte(",")):
 		why = "there is a comma after the last value"
-	case badByte == '`':
-		why = "there is a Markdown code fence"
-	case plaintext.Quoted(b):
-		why = "there are quotes around every line, as a spreadsheet writes them"
-	case oddChar == plaintext.TypographicQuote:
-		why = `there is a typographic character; use plain quotes: "`
-	case oddChar != "":
-		why = "there is " + oddChar
-	case plaintext.Fault(b) != "": // this explanation is complete without the position of the syntax error
-		return errors.New("the file " + plaintext.Fault(b))
 	default:
 		why = syntax.Error()
 	}
@@ -144,22 +133,6 @@ func cutLastByte(text []byte) (last byte, before []byte) {
 		return 0, nil
 	}
 	return text[len(text)-1], bytes.TrimSpace(text[:len(text)-1])
-}
-
-// describeOffendingChar describes the character of b that has caused the syntax error, or returns "" if it is an
-// ordinary one. The character may have several bytes. The parser stops after the first of them up to Go 1.26, and after
-// the last since Go 1.27; runeAt finds the whole character in both cases.
-func describeOffendingChar(b []byte, syntax *json.SyntaxError) string {
-	return plaintext.DescribeOddChar(string(runeAt(b, max(0, syntax.Offset-1))))
-}
-
-// runeAt returns the character that the byte b[i] is part of.
-func runeAt(b []byte, i int64) rune {
-	for i > 0 && !utf8.RuneStart(b[i]) {
-		i--
-	}
-	r, _ := utf8.DecodeRune(b[i:])
-	return r
 }
 
 // checkValue checks the type of one manifest value. Its error shows the expected form, where that of encoding/json

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"aead.dev/minisign"
-
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
 // isSignatureName reports whether name is sha256sums.minisig or
@@ -57,9 +55,8 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte{'\n'})
 	switch {
-	case plaintext.DescribeEncoding(b) != "":
-		// The message reads, for example, "begins with a byte-order mark since it was made".
-		return bad(plaintext.DescribeEncoding(b)+" since it was made", nil)
+	case isSavedByEditor(b):
+		return bad(savedByEditor+" since it was made", nil)
 	case bytes.Count(b, []byte{'\n'}) != 4 || b[len(b)-1] != '\n':
 		return bad("is not the four lines of a minisign signature", nil)
 	}
@@ -121,8 +118,8 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 // edited afterwards.
 func describeFailedSignature(id string, sums []byte) string {
 	detail := "was not made by the key " + id + " over this " + SumsName
-	if encoding := plaintext.DescribeEncoding(sums); encoding != "" {
-		return detail + ", which " + encoding + " now: it was saved again after it was signed"
+	if isSavedByEditor(sums) {
+		return detail + ", which " + savedByEditor + " now: it was saved again after it was signed"
 	}
 
 	_, err := parseSums(sums)

@@ -23,8 +23,8 @@ func parseSums(b []byte) ([]sum, error) {
 		return nil, refuse(TooLarge, SumsName, fmt.Sprintf("has more than %d bytes", maxSums))
 	case len(b) == 0:
 		return nil, refuse(BadSums, SumsName, "is empty")
-	case plaintext.DescribeEncoding(b) != "":
-		return nil, refuse(BadSums, SumsName, plaintext.DescribeEncoding(b)+"; it has to be as sha256sum writes it")
+	case isSavedByEditor(b):
+		return nil, refuse(BadSums, SumsName, savedByEditor+"; it has to be as sha256sum writes it")
 	case b[len(b)-1] != '\n':
 		return nil, refuse(BadSums, SumsName, "has no line end after its last line: it was cut off, or an editor has saved it")
 	}
@@ -47,6 +47,12 @@ func parseSums(b []byte) ([]sum, error) {
 	return sums, nil
 }
 
+// savedByEditor describes a file for which isSavedByEditor is true.
+const savedByEditor = "has a byte-order mark or Windows line ends"
+
+// isSavedByEditor reports whether b, which must stay byte for byte, has an editor's encoding or line endings.
+func isSavedByEditor(b []byte) bool { return !bytes.Equal(b, plaintext.Unix(b)) }
+
 // parseSumLine parses one line of sha256sums. If the line is not acceptable, problem describes why.
 func parseSumLine(line string) (parsed sum, problem string) {
 	const digestLen, nameStart = 64, 66
@@ -64,9 +70,8 @@ func parseSumLine(line string) (parsed sum, problem string) {
 	}
 
 	name := strings.TrimPrefix(line[nameStart:], "./")
-	if name != plaintext.Trim(name) {
-		// Trim also finds leading spaces and invisible characters, which get the same message.
-		return sum{}, "has spaces after its name"
+	if name != strings.TrimSpace(name) {
+		return sum{}, "has spaces around its name"
 	}
 	if err := checkName(name); err != nil {
 		return sum{}, "has an unacceptable name: " + err.Detail
@@ -89,10 +94,6 @@ func describeBadLine(line string) string {
 	switch {
 	case strings.TrimSpace(line) == "":
 		return "is blank"
-	case plaintext.DescribeOddChar(line) != "":
-		return "has " + plaintext.DescribeOddChar(line) + " in it"
-	case line[0] == '"':
-		return "is in quotes, as a spreadsheet writes it" + want
 	case line[0] == ' ':
 		return "begins with a space" + want
 	case line[0] == '#':

@@ -3,8 +3,8 @@ package upgrade
 import (
 	"cmp"
 	"os"
+	"strings"
 
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
@@ -15,7 +15,7 @@ import (
 func (c *Config) installation(store tracking.Store) *events.Installation {
 	variable := binfile.Variable(c.Started.Identity.Product, "INSTALLATION")
 	sender := &events.Installation{
-		Name:       plaintext.Value(os.Getenv(variable)),
+		Name:       strings.TrimSpace(os.Getenv(variable)),
 		BinaryPath: c.Started.Program.Path,
 		Cluster:    c.Cluster,
 		Store:      store,

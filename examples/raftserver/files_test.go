@@ -18,8 +18,7 @@ import (
 // A form derives a realistic variant from a valid input, which is a text or the path of a folder.
 type form func(t testing.TB, good string) string
 
-// Files produced by people, editors, Windows, spreadsheets and archivers either work like the originals, or are refused
-// with the actual cause.
+// Files produced by people, editors, Windows, spreadsheets and archivers either work like the originals, or are refused.
 func TestFilesAsPeopleMakeThem(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	d := newFileFixture(t)
@@ -28,7 +27,7 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 		use     func(t *testing.T, made string) (does, message string)
 		good    string
 		forms   map[string]form
-		message map[string]string // part of the expected refusal, by form; all other forms must work
+		message map[string]string // part of the expected refusal, by form; others must work, unless damaged
 	}{
 		{"release.pub", d.trusts, d.public, texts(t, map[string]form{
 			"no comment":            func(_ testing.TB, good string) string { return strings.SplitAfter(good, "\n")[1] },
@@ -41,23 +40,9 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 		}},
 		{"release.key", d.signs, d.secret, texts(t, nil), nil},
 		{"the password of release.key", d.opens, "a b#c", texts(t, nil), map[string]string{
-			"blank lines":                "begins with a blank line: remove it",
-			"spaces behind":              "has a space at an end, which counts",
-			"UTF-16 without a mark":      "is in UTF-16 without a byte-order mark: save it as UTF-8",
-			"the same, big end first":    "is in UTF-16 without a byte-order mark: save it as UTF-8",
-			"non-breaking spaces behind": "has a non-breaking space in it: type it again",
-			"the same from Windows-1252": "has a non-breaking space in it: type it again",
-			"a NUL byte behind":          "has a NUL byte in it: type it again",
-			"the end mark of DOS":        "has a DOS end-of-file mark in it: type it again",
-			"a comment line":             "begins with a comment, which would be part of the password: remove that line",
-			"a spreadsheet":              "is in quotes, which count",
-			"non-breaking spaces":        "has a non-breaking space in it: type it again",
-			"indented":                   "has a space at an end, which counts",
-			"a sign without width":       "has a zero-width character in it: type it again",
-			"a mark in the middle":       "has a byte-order mark in it: type it again",
-			"a word processor":           "has more than one line, and all of them count",
-			"a fence of Markdown":        "has more than one line, and all of them count",
-			"a page from a browser":      "has more than one line, and all of them count",
+			"blank lines":                "everything but the last line end counts",
+			"spaces behind":              "everything but the last line end counts",
+			"non-breaking spaces behind": "everything but the last line end counts",
 		}},
 		{"a token", d.sends, d.token, texts(t, map[string]form{
 			"a last line of spaces": func(_ testing.TB, good string) string { return good + "\n  " },
@@ -66,25 +51,22 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 			"the answer of the server": func(_ testing.TB, good string) string {
 				return `{"Info": {"id": "m1"}, "Token": "` + good + `"}`
 			},
-		}), map[string]string{
-			"a comment line":      "a comment in line 1: keep only the token",
-			"a fence of Markdown": "more than one line: keep only the token",
-		}},
+		}), nil},
 		{"users", d.letsIn, "admin:a b#c\nguest:g\n", texts(t, map[string]form{
 			"a comment and a blank line": func(_ testing.TB, good string) string { return "# who may upgrade\n\n" + good },
 			"no password":                func(_ testing.TB, good string) string { return good + "\nkim\n" },
 		}), map[string]string{
-			"a spreadsheet": "line 1: it stands in quotes",
+			"a spreadsheet": "line 1: it is not name:password",
 			"no password":   "line 4: it is not name:password",
 		}},
 		{"sha256sums", d.lists, d.sums, sumsForms(d.folder), map[string]string{
-			"Windows line ends": "has Windows line ends", "Notepad": "begins with a byte-order mark",
-			"PowerShell": "is in UTF-16", "Get-FileHash": "line 1 has its digest in capitals",
+			"Windows line ends": "Windows line ends", "Notepad": "has a byte-order mark",
+			"PowerShell": "has a byte-order mark", "Get-FileHash": "line 1 has its digest in capitals",
 			"sha256sum --tag": "in the format of openssl or shasum --tag", "openssl": "in the format of openssl or shasum --tag",
 			"one space": "one space between digest and name", "a blank last line": "is blank",
 			"no newline":            "has no line end after its last line: it was cut off, or an editor has saved it",
 			"backslashes in names":  "has a backslash, as Windows writes paths",
-			"signed and saved anew": "has Windows line ends now: it was saved again after it was signed",
+			"signed and saved anew": "Windows line ends now: it was saved again after it was signed",
 		}},
 		{"manifest.json", d.describes, manifestText, texts(t, map[string]form{
 			"a counter in quotes": replaced(`7`, `"7"`),
@@ -92,14 +74,11 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 			"a trailing comma":    replaced("\"\n}", "\",\n}"),
 			"a comment":           replaced("{\n", "{\n  // by hand\n"),
 		}), map[string]string{
-			"a fence of Markdown": "line 1: there is a Markdown code fence",
 			"a counter in quotes": `the counter is "7"; it must be a number without quotes`,
 			"a time with a space": `a time is written "2027-02-01T00:00:00Z"`,
 			"a trailing comma":    "line 6: there is a comma after the last value",
 			"a comment":           "line 2: there is a comment, which JSON does not have",
 			"a comment line":      "line 1: there is a comment, which JSON does not have",
-			"a spreadsheet":       "there are quotes around every line, as a spreadsheet writes them",
-			"non-breaking spaces": "line 2: there is a non-breaking space",
 		}},
 		{"a signed release, packed again", d.installs, d.archive, archiveForms(d.folder, d.files), map[string]string{
 			"7-Zip, 7z": "this is a 7z archive", "tar": "this is a tar archive that is not compressed",
@@ -132,8 +111,7 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 			"that of the authority":          func(testing.TB, string) string { return d.authority },
 			"of another authority":           func(testing.TB, string) string { return d.otherAuthority },
 		}), map[string]string{
-			"its key":                        "but a PRIVATE KEY",
-			"non-breaking spaces":            "a non-breaking space in line 1: type that line again",
+			"its key":                        "but did find a private key",
 			"another member's, with its key": "is the certificate of m2, and this is m1",
 			"a web server's":                 "did not sign",
 			"another member's":               "does not match",
@@ -141,8 +119,6 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 			"of another authority":           "does not match",
 		}},
 		{"the members", d.starts, "m1=127.0.0.1:9101,https://127.0.0.1:9111", map[string]form{
-			"from Notepad":              func(_ testing.TB, good string) string { return "\ufeff" + good + "\r\n" },
-			"in quotes":                 func(_ testing.TB, good string) string { return `"` + good + `"` },
 			"a space after the comma":   replaced(",", ", "),
 			"all in one, with commas":   func(_ testing.TB, good string) string { return good + ",m2=127.0.0.1:9102,https://127.0.0.1:9112" },
 			"a URL without https":       replaced("https://", ""),
@@ -171,10 +147,9 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 				t.Run(name, func(t *testing.T) {
 					does, message := kind.use(t, change(t, kind.good))
 					want := kind.message[name]
-					if want == "" && does != good {
-						want = documents[name]
-					}
+					_, isDamaged := texttest.Damaged("")[name]
 					switch {
+					case want == "" && isDamaged && does == "" && message != "":
 					case want == "" && does != good:
 						t.Errorf("does %q, and the good one %q\n%s", does, good, message)
 					case want != "" && (does != "" || !strings.Contains(message, want)):
@@ -184,12 +159,6 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 			}
 		})
 	}
-}
-
-// documents are the forms that are not plain text, but may contain the original text intact.
-var documents = map[string]string{
-	"a word processor":      "is a word processor document: save it as plain text",
-	"a page from a browser": "is a web page: save what it shows, not the page",
 }
 
 func saved(name string) form {

@@ -52,7 +52,7 @@ func parseMembers(texts []string) (members, error) {
 
 // parseMember reads id=host:port,url[,later].
 func parseMember(text string) (member, error) {
-	text = web.TrimSetting(text)
+	text = strings.TrimSpace(text)
 	if strings.Count(text, "=") > 1 {
 		return member{}, fmt.Errorf("names several members, and each has a --member of its own: write %s",
 			asMemberFlags(text))
@@ -63,9 +63,9 @@ func parseMember(text string) (member, error) {
 	peer, rest, _ := strings.Cut(addresses, ",")
 	url, later := strings.CutSuffix(rest, ",later")
 	m := member{
-		id:    web.TrimSetting(id),
-		peer:  web.TrimSetting(peer),
-		url:   strings.TrimRight(web.TrimSetting(url), "/"),
+		id:    strings.TrimSpace(id),
+		peer:  strings.TrimSpace(peer),
+		url:   strings.TrimRight(strings.TrimSpace(url), "/"),
 		later: later,
 	}
 

@@ -29,16 +29,11 @@ func TestMembers(t *testing.T) {
 		t.Error("a member is not where it is")
 	}
 	for name, saved := range texttest.Saved(t, "m1=h1:1,https://h1:2") {
-		if strings.ContainsAny(saved, "\x00") || !utf8.ValidString(saved) {
-			continue // not possible in a command-line argument
+		if strings.HasPrefix(saved, "\ufeff") || !utf8.ValidString(saved) {
+			continue // only files have a byte-order mark
 		}
 		if got, err := parseMembers([]string{saved}); err != nil || got[0] != ms[0] {
 			t.Errorf("%s: %+v, %v", name, got, err)
-		}
-	}
-	for _, form := range []string{"indented", "a sign without width", "a spreadsheet", "a mark in the middle"} {
-		if got, err := parseMembers([]string{texttest.Damaged("m1=h1:1,https://h1:2")[form]}); err != nil || got[0] != ms[0] {
-			t.Errorf("%s: %+v, %v", form, got, err)
 		}
 	}
 	for want, bad := range map[string][]string{

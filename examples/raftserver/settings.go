@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
@@ -106,8 +107,8 @@ func (s *server) checkCertificateValid() error {
 
 // checkAddresses trims the listen addresses, and compares them with those that self advertises.
 func (s *server) checkAddresses(self member) error {
-	s.listen = web.TrimSetting(s.listen)
-	s.listenPeers = web.TrimSetting(s.listenPeers)
+	s.listen = strings.TrimSpace(s.listen)
+	s.listenPeers = strings.TrimSpace(s.listenPeers)
 
 	ports := []struct{ flag, listen, advertised string }{
 		{flag: "--listen", listen: s.listen, advertised: host(self.url)},

@@ -183,7 +183,7 @@ func (s *server) settings() (err error) {
 	if err := web.CheckRestart(s.restart, restarts); err != nil {
 		return err
 	}
-	s.listen = web.TrimSetting(s.listen)
+	s.listen = strings.TrimSpace(s.listen)
 	if err := web.CheckAddress(s.listen); err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}

@@ -7,6 +7,8 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
+	"io/fs"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -53,7 +55,7 @@ func write(t *testing.T, text string) string {
 func TestAsSaved(t *testing.T) {
 	cert, key := made(t)
 	certs, keys := texttest.Saved(t, inPEM("CERTIFICATE", cert)), texttest.Saved(t, inPEM("PRIVATE KEY", key))
-	for _, form := range []string{"indented", "a spreadsheet", "a comment line", "a sign without width", "a fence of Markdown"} {
+	for _, form := range []string{"indented", "a comment line", "a fence of Markdown"} {
 		certs[form], keys[form] = texttest.Damaged(inPEM("CERTIFICATE", cert))[form], texttest.Damaged(inPEM("PRIVATE KEY", key))[form]
 	}
 	certs["DER"], keys["DER"] = string(cert), string(key)
@@ -75,24 +77,31 @@ func TestAsSaved(t *testing.T) {
 	}
 }
 
-// The error for an unusable file names the file, and describes its actual content.
+// The error for an unusable file names the file, and shows nothing of a key.
 func TestRefused(t *testing.T) {
 	cert, key := made(t)
 	good, goodKey := write(t, inPEM("CERTIFICATE", cert)), write(t, inPEM("PRIVATE KEY", key))
 	_, other := made(t)
+	flattened := texttest.Flattened(inPEM("PRIVATE KEY", key))["spaces"]
 	for name, c := range map[string]struct{ cert, key, message string }{
-		"the files are swapped": {goodKey, good, "no certificate in " + goodKey + ", but a PRIVATE KEY"},
+		"the files are swapped": {goodKey, good, "may have been switched"},
 		"another key":           {good, write(t, inPEM("PRIVATE KEY", other)), "does not match"},
-		"a key with a password": {good, write(t, inPEM("ENCRYPTED PRIVATE KEY", key)), "openssl pkey -in"},
-		"a key file from Windows, with both": {write(t,
-			"\x30\x82\x0a\x00\x02\x01\x03\x30\x82\x09\xc6\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01"),
-			goodKey, "openssl pkcs12"},
-		"a web page": {write(t, "<html>"), goodKey, ", which is a web page"},
-		"a word processor": {write(t, texttest.Damaged(inPEM("CERTIFICATE", cert))["a word processor"]), goodKey,
-			", which is a word processor document"},
+		"a damaged key":         {good, write(t, inPEM("PRIVATE KEY", key[1:])), "failed to parse private key"},
+		"a key on one line":     {good, write(t, flattened), "failed to parse private key"},
+		"an empty key":          {good, write(t, ""), "failed to parse private key"},
+		"a web page":            {write(t, "<html>"), goodKey, "failed to find any PEM data"},
 	} {
-		if _, err := certfile.Pair(c.cert, c.key); err == nil || !strings.Contains(err.Error(), c.message) {
+		_, err := certfile.Pair(c.cert, c.key)
+		want := c.cert + " with the key " + c.key + ": tls: "
+		if !errors.Is(err, fs.ErrInvalid) || !strings.HasPrefix(err.Error(), want) {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if !strings.Contains(err.Error(), c.message) || strings.Contains(err.Error(), strings.Fields(flattened)[3]) {
 			t.Errorf("%s: want a word of %q, have %v", name, c.message, err)
 		}
+	}
+
+	if _, err := certfile.Pool(goodKey); !errors.Is(err, fs.ErrInvalid) || !strings.Contains(err.Error(), goodKey) {
+		t.Errorf("a key in place of the CA: %v", err)
 	}
 }

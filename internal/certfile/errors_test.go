@@ -2,7 +2,6 @@ package certfile_test
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,19 +18,6 @@ func saved(t *testing.T, content []byte) string {
 		t.Fatal(err)
 	}
 	return file
-}
-
-func TestErrorEndsWithItsCause(t *testing.T) {
-	cert, key := made(t)
-	empty := saved(t, nil)
-	_, noCert := certfile.Pair(empty, saved(t, key))
-	_, noKey := certfile.Pair(saved(t, cert), empty)
-
-	for _, err := range []error{noCert, noKey} {
-		if !errors.Is(err, fs.ErrInvalid) || !strings.HasSuffix(err.Error(), "which is empty") {
-			t.Errorf("got %v", err)
-		}
-	}
 }
 
 func TestKeyOfAnotherCertificateHasAFix(t *testing.T) {

@@ -323,7 +323,7 @@ func TestCertificateFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.ServeTLS(t.Context(), &http.Server{Handler: appHandler}, l, private, private); err == nil ||
-		!strings.Contains(err.Error(), "no certificate in "+private+", but a PRIVATE KEY") {
+		!strings.Contains(err.Error(), private+": tls: failed to find certificate PEM data") {
 		t.Errorf("the key for both: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -2,11 +2,11 @@ package upgradecmd
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/window"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -88,7 +88,7 @@ func readPolicyFlag(cmd *cobra.Command, option rollout.Option) error {
 	}
 
 	// An empty value typically comes from an unset variable, and must not remove a restriction.
-	isEmpty := plaintext.Value(cmd.Flag(option.Flag).Value.String()) == ""
+	isEmpty := strings.TrimSpace(cmd.Flag(option.Flag).Value.String()) == ""
 	if isEmpty && option.Values() != nil {
 		return usagef("--%s is empty; omit it to keep the current value, or use --%[1]s default", option.Flag)
 	}

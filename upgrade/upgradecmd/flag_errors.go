@@ -6,11 +6,11 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -62,15 +62,13 @@ func durationFault(text string) string {
 func endpointList(texts []string) []string {
 	var list []string
 	for _, text := range texts {
-		text = plaintext.Value(text)
+		text = strings.TrimSpace(text)
 		if u, err := url.Parse(text); err == nil && u.Host != "" && !strings.ContainsAny(u.Host, ", ") {
 			list = append(list, text)
 			continue
 		}
-		for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ';' || r <= ' ' }) {
-			if word = plaintext.Value(word); word != "" {
-				list = append(list, word)
-			}
+		for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }) {
+			list = append(list, word)
 		}
 	}
 	return list

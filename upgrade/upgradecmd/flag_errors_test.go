@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -49,8 +50,8 @@ func TestEndpointList(t *testing.T) {
 		}
 	}
 	for name, saved := range texttest.Saved(t, "https://m1:1\nhttps://m2:1/x") {
-		if strings.Contains(saved, "\x00") {
-			continue // no argument can be that
+		if strings.HasPrefix(saved, "\ufeff") || !utf8.ValidString(saved) {
+			continue // only files have a byte-order mark
 		}
 		if got := strings.Join(endpointList([]string{saved}), "|"); got != "https://m1:1|https://m2:1/x" {
 			t.Errorf("%s: %q", name, got)

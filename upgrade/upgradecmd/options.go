@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -82,7 +81,7 @@ func (t *tree) server(cmd *cobra.Command) (o options) {
 	}
 	o.endpoints = endpointList(o.endpoints)
 	o.tokenFile, _ = cmd.Flags().GetString("token-file")
-	o.caFile = plaintext.Value(t.setting(cmd, "ca-file", "CA_FILE"))
+	o.caFile = strings.TrimSpace(t.setting(cmd, "ca-file", "CA_FILE"))
 	return o
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
@@ -138,7 +137,7 @@ func readRunFlag(cmd *cobra.Command, option rollout.Option) error {
 		}
 
 	case option.InRollout(): // a text option for waves or limits, which must not be empty
-		*option.Text = plaintext.Value(flagText(cmd, option.Flag))
+		*option.Text = strings.TrimSpace(flagText(cmd, option.Flag))
 		if *option.Text == "" { // typically an unset variable
 			return usagef("--%s is empty; expected: %s", option.Flag, option.Usage)
 		}

@@ -28,19 +28,18 @@ func TestTokenAsSaved(t *testing.T) {
 			}
 		}
 	}
-	wantText := map[string]string{"a comment line": "a comment in line 1", "a fence of Markdown": "more than one line", "a word processor": "save it as plain text",
-		"a page from a browser": "a web page"}
-	for name, saved := range texttest.Damaged(token) {
-		got, err := readToken(secretFile(t, saved))
-		if wantText[name] == "" && got != token || wantText[name] != "" && (err == nil || !strings.Contains(err.Error(), wantText[name])) {
-			t.Errorf("%s: want %q, have %q, %v", name, wantText[name], got, err)
-		}
-	}
-	for bad, want := range map[string]string{"two words": "a space", "schlüssel": "beyond ASCII", token + "\n" + token: "more than one line",
-		"<html>log in</html>\n<p>": "a web page", "{\"Token\": \"" + token + "\",}": "the answer of a server"} {
-		var usage *usageError
-		if got, err := readToken(secretFile(t, bad)); !errors.As(err, &usage) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q is taken for a token: %q, %v", bad, got, err)
+
+	unusable := texttest.Damaged(token)
+	delete(unusable, "indented")
+	delete(unusable, "non-breaking spaces") // the token has no space to replace
+	unusable["two words"] = token + " " + token
+	unusable["two lines"] = token + "\n" + token
+	unusable["invalid JSON"] = `{"Token": "` + token + `",}`
+	for name, saved := range unusable {
+		file := secretFile(t, saved)
+		got, err := readToken(file)
+		if !errors.As(err, new(*usageError)) || !strings.Contains(err.Error(), file) || strings.Contains(err.Error(), token) {
+			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
 }

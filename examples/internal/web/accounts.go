@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -73,14 +74,8 @@ func parseUsers(file, text string) ([]user, error) {
 	var list []user
 	for n, line := range plaintext.Lines([]byte(text)) {
 		name, password, ok := strings.Cut(line, ":")
-		fault := plaintext.Fault([]byte(name))
-		switch {
-		case fault == "" && (!ok || name == "" || password == ""):
-			return nil, fmt.Errorf("%s, line %d: it is not name:password", file, n)
-		case fault != "":
-			return nil, fmt.Errorf("%s, line %d: it is not name:password; the text %s", file, n, fault)
-		case name[0] == '"' && password[len(password)-1] == '"':
-			return nil, fmt.Errorf("%s, line %d: it stands in quotes, as a spreadsheet writes it: take them off", file, n)
+		if !ok || name == "" || password == "" || strings.ContainsFunc(name, isInvalidInName) {
+			return nil, fmt.Errorf("%s, line %d: it is not name:password, in plain text and without quotes", file, n)
 		}
 		list = append(list, user{name, password})
 	}
@@ -89,6 +84,8 @@ func parseUsers(file, text string) ([]user, error) {
 	}
 	return list, nil
 }
+
+func isInvalidInName(r rune) bool { return r == '"' || !unicode.IsPrint(r) }
 
 func (a *Accounts) sign(s string) string {
 	m := hmac.New(sha256.New, a.secret)

@@ -58,13 +58,11 @@ func TestUsersAsSaved(t *testing.T) {
 		}
 	}
 	bad := texttest.Damaged("admin:a b#c\nguest:g\n")
-	for _, fine := range []string{"a comment line", "indented", "a sign without width", "a mark in the middle", "a fence of Markdown",
-		"non-breaking spaces"} {
+	for _, fine := range []string{"a comment line", "indented", "non-breaking spaces"} {
 		delete(bad, fine)
 	}
 	bad["no password"] = "admin:a\n\nguest\n"
-	message := map[string]string{"no password": ", line 3: it is not", "a spreadsheet": ", line 1: it stands in quotes",
-		"a word processor": "save it as plain text", "a page from a browser": "a web page"}
+	message := map[string]string{"no password": ", line 3: it is not", "a spreadsheet": ", line 1: it is not"}
 	for name, saved := range bad {
 		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
 			t.Fatal(err)

@@ -58,9 +58,7 @@ func Endpoints(dir string) []string {
 	}
 	var urls []string
 	for _, line := range plaintext.Lines(b) {
-		for word := range strings.FieldsSeq(line) {
-			urls = append(urls, plaintext.Cell(word))
-		}
+		urls = append(urls, strings.Fields(line)...)
 	}
 	return urls
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -35,7 +36,9 @@ func (m *Monitoring) Flags(f *pflag.FlagSet) {
 		"also "+webhookURL+" in the environment. Its secret is there as "+webhookSecret+": none for Slack")
 }
 
-func (m *Monitoring) address() string { return TrimSetting(cmp.Or(m.webhook, os.Getenv(webhookURL))) }
+func (m *Monitoring) address() string {
+	return strings.TrimSpace(cmp.Or(m.webhook, os.Getenv(webhookURL)))
+}
 
 // Ended returns the upgrade.Config.Ended hook, which posts the result of each upgrade to the webhook. It returns nil if
 // no webhook is set.

@@ -21,13 +21,10 @@ func UsageError(err error) error {
 	return &upgradecmd.ExitError{Code: upgradecmd.CodeUsage, Err: err}
 }
 
-// TrimSetting removes the spaces, quotes and invisible characters that may surround a pasted setting.
-func TrimSetting(text string) string { return plaintext.Value(text) }
-
 // CheckAddress returns an error with a suggested correction if address is not a valid host:port.
 func CheckAddress(address string) error {
-	if what := plaintext.DescribeOddChar(address); what != "" {
-		return fmt.Errorf("%q has %s in it: type it again", address, what)
+	if !plaintext.IsWord(address) {
+		return fmt.Errorf("%+q is not host:port: write it as 127.0.0.1:9111", address)
 	}
 	if u, err := url.Parse(address); err == nil && u.Scheme != "" && u.Host != "" {
 		return fmt.Errorf("%q is a URL: write %s", address, u.Host)
@@ -47,13 +44,10 @@ func CheckAddress(address string) error {
 
 // CheckURL returns an error with a suggested correction if text is not a server URL with the given scheme.
 func CheckURL(text, scheme string) error {
-	if what := plaintext.DescribeOddChar(text); what != "" {
-		return fmt.Errorf("%q has %s in it: type it again", text, what)
-	}
 	host := strings.TrimPrefix(strings.TrimPrefix(text, "http://"), "https://")
 	if u, err := url.Parse(scheme + "://" + host); err != nil || u.Host == "" || u.RawQuery != "" ||
-		u.Fragment != "" {
-		return fmt.Errorf("%q is no URL: write it as %s://127.0.0.1:9111", text, scheme)
+		u.Fragment != "" || !plaintext.IsWord(text) {
+		return fmt.Errorf("%+q is no URL: write it as %s://127.0.0.1:9111", text, scheme)
 	}
 	if !strings.HasPrefix(text, scheme+"://") {
 		return fmt.Errorf("%q does not begin with %s://: write %[2]s://%[3]s", text, scheme, host)

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// Saved returns named variants of text that differ only in encoding, line endings, blank lines and invisible trailing
-// characters. A parser should treat them all alike.
+// Saved returns named variants of text that differ only in encoding, line endings, blank lines and trailing white
+// space. A parser should treat them all alike.
 func Saved(t testing.TB, text string) map[string]string {
 	t.Helper()
 	text = strings.TrimRight(text, "\n") + "\n"
@@ -23,16 +23,10 @@ func Saved(t testing.TB, text string) map[string]string {
 		"spaces behind": strings.ReplaceAll(text, "\n", "  \t\n"),
 
 		"non-breaking spaces behind": strings.ReplaceAll(text, "\n", "\u00a0\n"),
-		"the same from Windows-1252": strings.ReplaceAll(text, "\n", " \xa0\n"),
-		"a NUL byte behind":          text + "\x00",
-		"a NUL byte for a line end":  strings.TrimSuffix(text, "\n") + "\x00",
-		"the end mark of DOS":        strings.ReplaceAll(text, "\n", "\r\n") + "\x1a",
 	}
 	for name, e := range map[string]encoding.Encoding{
 		"Notepad": unicode.UTF8BOM, "PowerShell": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16, big end first":   unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16 without a mark":   unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
-		"the same, big end first": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+		"UTF-16, big end first": unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 	} {
 		saved, err := e.NewEncoder().String(forms["Windows"])
 		if err != nil {
@@ -44,7 +38,7 @@ func Saved(t testing.TB, text string) map[string]string {
 }
 
 // Damaged returns named variants of text with heavier damage than [Saved], such as added quotes or markup. A parser
-// must either accept each as the original, or explain what is wrong.
+// must either accept each as the original, or refuse it.
 func Damaged(text string) map[string]string {
 	text = strings.TrimRight(text, "\n") + "\n"
 	quoted := strings.ReplaceAll(strings.TrimSuffix(text, "\n"), `"`, `""`)
@@ -58,5 +52,7 @@ func Damaged(text string) map[string]string {
 		"a word processor":      "{\\rtf1\\ansi " + strings.ReplaceAll(text, "\n", "\\par\n") + "}",
 		"a fence of Markdown":   "```\n" + text + "```\n",
 		"a page from a browser": "<html><body><pre>" + text + "</pre></body></html>\n",
+		"UTF-16 without a mark": strings.Join(strings.Split(text, ""), "\x00") + "\x00",
+		"the end mark of DOS":   text + "\x1a",
 	}
 }

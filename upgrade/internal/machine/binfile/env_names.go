@@ -4,8 +4,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
 // Variable returns the name of a product's environment variable, such as HELLO_DIR for "hello" and "DIR".
@@ -26,6 +24,7 @@ const NoUpgrade = "NO_UPGRADE"
 
 // IsSet reports whether a product's boolean environment variable is on. A mistyped value counts as on.
 func IsSet(product, name string) bool {
-	value := strings.ToLower(plaintext.Value(os.Getenv(Variable(product, name))))
+	value := strings.ToLower(os.Getenv(Variable(product, name)))
+	value = strings.Trim(value, "\"' \t\r\n") // docker --env-file keeps the quotes of "0", which must not mean on
 	return !slices.Contains([]string{"", "0", "false", "no", "off"}, value)
 }

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/lazy"
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -51,7 +50,7 @@ func Open(location, product string, o Options) (*Source, error) {
 		return nil, fmt.Errorf("the feed needs a URL or a directory: %w", secret.ErrKey)
 	}
 
-	location = plaintext.Value(location)
+	location = strings.TrimSpace(location)
 	if IsURL(location) {
 		u, err := parseURL(location)
 		if err != nil {

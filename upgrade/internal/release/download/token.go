@@ -36,9 +36,10 @@ func (f tokenFile) read() (string, error) {
 	defer r.Close()
 
 	data, err := io.ReadAll(io.LimitReader(r, 64<<10))
-	token := strings.TrimPrefix(plaintext.Cell(string(plaintext.Trimmed(data))), "Bearer ")
-	if err == nil && (token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })) {
-		err = &os.PathError{Op: "read the token in", Path: f.path, Err: errors.New("it is not one word of ASCII characters")}
+	token := strings.TrimPrefix(strings.TrimSpace(string(plaintext.Decode(data))), "Bearer ")
+	if err == nil && !plaintext.IsWord(token) {
+		cause := errors.New("it is not one word of ASCII characters, without quotes")
+		err = &os.PathError{Op: "read the token in", Path: f.path, Err: cause}
 	}
 	return token, err
 }

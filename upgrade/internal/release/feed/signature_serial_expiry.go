@@ -93,7 +93,7 @@ func Open(file []byte, product string, keys []archive.PublicKey) (*Signed, error
 	}
 
 	// An editor or an upload may have changed the encoding and the line ends. Undo that before checking signatures.
-	text := bytes.TrimRight(bytes.Clone(plaintext.Unix(file)), " \t\n")
+	text := bytes.TrimRight(plaintext.Unix(file), " \t\n")
 	signed := &Signed{File: append(text, '\n')}
 	if len(signed.File) > MaxSize {
 		return nil, tooLarge()

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
@@ -19,6 +20,9 @@ func ReadText(path string) (text string, err error) {
 			return fmt.Errorf("%s has more than %d MiB: %w", path, maxTextFile>>20, fs.ErrInvalid)
 		}
 		text = string(plaintext.Unix(data))
+		if strings.Contains(text, "\x00") {
+			return fmt.Errorf("%s is not plain text, so save it as UTF-8: %w", path, fs.ErrInvalid)
+		}
 		return err
 	})
 	return text, err

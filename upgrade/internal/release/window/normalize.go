@@ -8,7 +8,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/lazy"
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
 var (
@@ -20,7 +19,7 @@ var (
 // Normalize rewrites common spellings, such as Mon..Fri, 2am, 02:00-04:00, 1d, utc and UTC+2, into the syntax of Parse.
 // It leaves anything else for Parse to validate.
 func Normalize(text string) string {
-	words := strings.Fields(gap().ReplaceAllString(plaintext.Value(text), "$1$2$3$4"))
+	words := strings.Fields(gap().ReplaceAllString(text, "$1$2$3$4"))
 	for i, word := range words {
 		words[i] = normalizeWord(word)
 	}

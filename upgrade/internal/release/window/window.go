@@ -10,8 +10,6 @@ import (
 	"path"
 	"strings"
 	"time"
-
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
 // A Window is a recurring period in which automatic updates may start. Use Parse to create one.
@@ -31,10 +29,7 @@ const (
 // Parse reads "[DAYS] HH:MM LENGTH [ZONE]". DAYS is a list such as Mon-Thu,Sat; every day if it is left out.
 // ZONE is UTC if it is left out.
 func Parse(text string) (Window, error) {
-	w, err := parse(strings.Fields(strings.ReplaceAll(plaintext.Value(text), ", ", ",")))
-	if what := plaintext.DescribeOddChar(text); err != nil && what != "" {
-		err = fmt.Errorf("it has %s in it", what)
-	}
+	w, err := parse(strings.Fields(strings.ReplaceAll(text, ", ", ",")))
 	if err != nil {
 		return Window{}, fmt.Errorf("the window %.80q: %w", text, err)
 	}

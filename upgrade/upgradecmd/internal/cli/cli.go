@@ -3,12 +3,12 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -49,7 +49,7 @@ func FlagBool(cmd *cobra.Command, name string) bool {
 // FlagSpan reads a duration flag for a request. It returns 0, which selects the server's default, if the flag is unset.
 // An explicit zero is therefore returned as -1.
 func FlagSpan(cmd *cobra.Command, name string) (time.Duration, error) {
-	text := plaintext.Value(FlagText(cmd, name))
+	text := strings.TrimSpace(FlagText(cmd, name))
 	span, ok := humanize.ParseSpan(text)
 	switch {
 	case ok && span == 0:

@@ -123,7 +123,7 @@ func unlockKey(ctx context.Context, s *Session, name, text string, hasOtherKeys 
 	case s.Interactive && hasOtherKeys: // the given password may belong to another key
 		return promptAndUnlock(ctx, s, name, text)
 	case password != "":
-		return key, wrongPassword(source, password)
+		return key, wrongPassword(source)
 	}
 	return key, cli.Usagef("the key is encrypted and there is no terminal: " +
 		"use --password-file FILE or --password-env NAME")

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
+	"unicode/utf8"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
@@ -41,11 +42,12 @@ func holdsSigningKey(text []byte) bool {
 	return len(secret.SigningKeys(string(plain(text)))) > 0
 }
 
-// plain converts a file's contents to UTF-8, so that they can be searched for secret keys. It returns nil for binary
-// data.
+// plain converts a file's contents to UTF-8, so that they can be searched for secret keys. It drops NUL bytes, which
+// might hide a key, and returns nil for binary data.
 func plain(b []byte) []byte {
-	if b = plaintext.Unix(b); bytes.IndexByte(b, 0) >= 0 {
+	b = plaintext.Decode(b)
+	if bytes.IndexByte(b, 0) >= 0 && !utf8.Valid(b) {
 		return nil
 	}
-	return b
+	return plaintext.Unix(bytes.ReplaceAll(b, []byte{0}, nil))
 }

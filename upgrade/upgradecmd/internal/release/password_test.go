@@ -17,47 +17,28 @@ func secretFile(t *testing.T, text string) string {
 	return file
 }
 
-// Only an editor's additions are stripped from a password; spaces and # belong to it. Other alterations are reported
-// when the key is created, and when it fails to decrypt.
+// Only a byte-order mark and the last line end are stripped from a password; spaces and # belong to it.
 func TestPasswordAsSaved(t *testing.T) {
 	const password = "# correct horse"
-	wantText := map[string]string{
-		"blank lines":                "begins with a blank line",
-		"spaces behind":              "has a space at an end, which counts",
-		"UTF-16 without a mark":      "is in UTF-16",
-		"the same, big end first":    "is in UTF-16",
-		"non-breaking spaces behind": "a non-breaking space in it",
-		"the same from Windows-1252": "a non-breaking space in it",
-		"a NUL byte behind":          "a NUL byte in it",
-		"a NUL byte for a line end":  "a NUL byte in it",
-		"the end mark of DOS":        "a DOS end-of-file mark in it",
-
-		"a comment line":        "begins with a comment",
-		"a spreadsheet":         "is in quotes, which count",
-		"non-breaking spaces":   "a non-breaking space in it",
-		"indented":              "has a space at an end, which counts",
-		"a sign without width":  "a zero-width character in it",
-		"a mark in the middle":  "a byte-order mark in it",
-		"a word processor":      "has more than one line, and all of them count",
-		"a fence of Markdown":   "has more than one line, and all of them count",
-		"a page from a browser": "has more than one line, and all of them count",
-	}
-	for _, forms := range []map[string]string{texttest.Saved(t, password), texttest.Damaged(password)} {
-		for name, saved := range forms {
-			file := secretFile(t, saved)
-			got, err := readSecret(file)
-			if err != nil || (got == password) != (wantText[name] == "") {
+	for name, saved := range texttest.Saved(t, password) {
+		got, err := readNewPassword(secretFile(t, saved))
+		switch name {
+		case "blank lines":
+			if err == nil || !strings.Contains(err.Error(), "begins with a blank line") {
 				t.Errorf("%s: %q, %v", name, got, err)
-				continue
 			}
-			if err := wrongPassword(file, got); !strings.Contains(err.Error(), wantText[name]) {
-				t.Errorf("%s: want %q, have %v", name, wantText[name], err)
+		case "spaces behind", "non-breaking spaces behind":
+			if got != strings.TrimSuffix(saved, "\n") {
+				t.Errorf("%s: %q, %v", name, got, err)
 			}
-			_, err = readNewPassword(file)
-			if counts := strings.Contains(wantText[name], "count") || wantText[name] == ""; (err == nil) != counts {
-				t.Errorf("%s, for a new key: %v", name, err)
+		default:
+			if got != password {
+				t.Errorf("%s: %q, %v", name, got, err)
 			}
 		}
+	}
+	if got, err := readNewPassword(secretFile(t, "# made by hand\n"+password)); err == nil {
+		t.Errorf("a comment became part of the password %q", got)
 	}
 	for _, made := range []string{" # correct horse ", "two\nlines", "\x80\x00\xff\x1a\xa0\x01\x02", "\"", "pässword"} {
 		if got, err := readNewPassword(secretFile(t, made+"\n")); err != nil || got != made {
