@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -105,5 +106,29 @@ func TestReadmeYourServer(t *testing.T) {
 		if text, err := get(); err != nil || text != "hello from "+version+"\n" {
 			t.Fatalf("it serves %q, want version %s (error: %v)", text, version, err)
 		}
+	}
+}
+
+// The README's commands also set up a raft server, whose own imports must get the versions that the library requires.
+func TestReadmeRaftServer(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	clone, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	script := `cp "$clone"/examples/raftkv/*.go . && rm *_test.go` + "\n"
+	for line := range strings.Lines(readmeCommands(t, "Your server")[0]) {
+		if strings.HasPrefix(line, "go mod ") {
+			script += line
+		}
+	}
+	script += "go list -deps . >/dev/null"
+
+	cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
+	cmd.Dir = t.TempDir()
+	cmd.Env = append(os.Environ(), "clone="+clone, "GOWORK=", "GOFLAGS=", "GOSUMDB=off")
+	if output, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, output)
 	}
 }

@@ -83,7 +83,7 @@ func TestContractTranscripts(t *testing.T) {
 		request, want string
 	}{
 		{"stage", f, "POST /api/v3/system/upgrade/stage HTTP/1.1\n" + upload, created},
-		{"legacy", f, "POST /api/v3/system/upgrade HTTP/1.1\n" + upload, created},
+		{"stage and start", f, "POST /api/v3/system/upgrade HTTP/1.1\n" + upload, created},
 		{"run", f, "POST /api/v3/system/upgrade/run HTTP/1.1\n" + empty, accepted},
 		{"exec", f, "POST /api/v3/system/upgrade/exec HTTP/1.1\n" + empty, accepted},
 		{"retry", f, "POST /api/v3/system/upgrade/retry HTTP/1.1\n" + empty, strings.Replace(accepted, "r1", "r2", 1)},
@@ -102,7 +102,7 @@ func TestContractTranscripts(t *testing.T) {
 			"HTTP/1.1 200 OK\nCache-Control: no-store\nContent-Length: 9\nContent-Type: application/json\nEtag: \"3d488041bc40593a7cf94506\"\nX-Content-Type-Options: nosniff\n\n\"staged\"\n"},
 		{"list of nothing", none, "GET /api/v3/profiles HTTP/1.1\n" + plain,
 			"HTTP/1.1 200 OK\nCache-Control: no-store\nContent-Length: 3\nContent-Type: application/json\nEtag: \"37517e5f3dc66819f61f5a7b\"\nX-Content-Type-Options: nosniff\n\n[]\n"},
-		{"legacy in a cluster", cluster, "POST /api/v3/system/upgrade HTTP/1.1\n" + upload,
+		{"stage and start in a cluster", cluster, "POST /api/v3/system/upgrade HTTP/1.1\n" + upload,
 			"HTTP/1.1 501 Not Implemented\nCache-Control: no-store\nConnection: close\nContent-Length: 178\nContent-Type: application/json\nX-Content-Type-Options: nosniff\n\n" +
 				`{"Model":"system","Key":"upgrade","Type":"Unsupported","Messages":["this server is in a cluster","Stage and start."],"Code":501,"Reason":"InCluster","Remedy":"Stage and start."}` + "\n"},
 	} {
