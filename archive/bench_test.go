@@ -63,6 +63,31 @@ func BenchmarkCheck(b *testing.B) {
 	b.ReportMetric((put+check).Seconds()/plain.Seconds(), "stage/plain")
 }
 
+// BenchmarkCompressed checks and signs a compressed archive of each format. Its large file is the test binary.
+func BenchmarkCompressed(b *testing.B) {
+	key := newKey(b)
+	for _, format := range []archive.Format{archive.Zip, archive.TarGzip} {
+		config := packConfig(b, format, false)
+		config.Files = append(config.Files, archive.PackFile{Name: "large", Path: os.Args[0]})
+		packed, release := pack(b, config)
+
+		b.Run("check "+string(format), func(b *testing.B) {
+			b.SetBytes(release.Unpacked)
+			for b.Loop() {
+				if _, err := checkBytes(b, packed, archive.Policy{}); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+		b.Run("sign "+string(format), func(b *testing.B) {
+			b.SetBytes(release.Unpacked)
+			for b.Loop() {
+				sign(b, packed, key, "")
+			}
+		})
+	}
+}
+
 func benchArchive(b *testing.B, file string) archive.Policy {
 	b.Helper()
 	r := rand.NewChaCha8([32]byte{1})

@@ -28,7 +28,7 @@ type Verified struct {
 // readHeadLimit limits the unpacked size of an archive that is read without a Policy.
 const readHeadLimit = 64 << 30
 
-// ReadHead validates the structure of the archive in r, and returns its metadata without storing any files. It detects
+// ReadHead checks the entries of the archive in r, and returns its metadata without storing any files. It detects
 // the format, zip or gzip-compressed tar, from the content. If the archive is refused, the error is an [*Error].
 func ReadHead(r io.ReaderAt, size int64) (Head, error) {
 	c, err := scan(r, size, readHeadLimit)
@@ -40,12 +40,12 @@ func ReadHead(r io.ReaderAt, size int64) (Head, error) {
 
 // headOf collects the metadata of a scanned archive of the given size: the checksums, signatures, manifest and file
 // sizes that a Policy checks. It refuses an archive without sha256sums.
-func headOf(c container, size int64) (Head, error) {
+func headOf(c *container, size int64) (Head, error) {
 	h := Head{Signatures: make(map[string][]byte), Sizes: make(map[string]int64), Size: size}
 
 	// Sizes gets the files that sha256sums must list: all except sha256sums itself and its signatures.
-	for _, e := range c.files() {
-		content := c.head()[e.name] // nil unless e is a metadata file
+	for _, e := range c.files {
+		content := c.heads[e.name] // nil unless e is a metadata file
 		switch {
 		case e.name == SumsName:
 			h.Sums = content

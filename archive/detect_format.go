@@ -39,8 +39,7 @@ func sniff(b []byte) string {
 		}
 	}
 
-	// A tar header starts with a file name, and has its magic number at offset 257.
-	if len(b) >= 262 && string(b[257:262]) == "ustar" {
+	if hasTarMagic(b) {
 		return "a tar archive that is not compressed"
 	}
 
@@ -72,3 +71,7 @@ func sniff(b []byte) string {
 	}
 	return "a text"
 }
+
+// hasTarMagic reports whether b begins with a tar header. That starts with a file name, and has its magic number at
+// offset 257.
+func hasTarMagic(b []byte) bool { return len(b) >= 262 && string(b[257:262]) == "ustar" }

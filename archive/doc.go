@@ -29,9 +29,12 @@
 // The files may be in an enclosing folder. Files that desktops and archivers add are ignored, although sha256sums does
 // not list them. A release therefore stays valid if it is unpacked and repacked.
 //
-// # Strict parsing
+// # What is trusted
 //
 // A signature covers sha256sums, which has the digest of every other file, including manifest.json. Nothing else in an
-// archive is trusted. A signed archive could be abused if two tools read its bytes differently, so only an unambiguous
-// subset of each format is accepted. Any other archive is refused with an [Error], whose Reason callers can test.
+// archive is trusted, so packages archive/zip and archive/tar read it, within limits on memory and time. Unsafe or
+// duplicate names, links, special files and setuid bits are refused with an [Error], whose Reason callers can test.
+//
+// Bytes that belong to no file, such as a comment, are ignored. Another tool may therefore show other content for a
+// manipulated archive. [Sign] and [Repack] write only the verified files.
 package archive

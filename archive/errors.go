@@ -14,8 +14,8 @@ const (
 	NotAnArchive = reasons.NotAnArchive // the file is neither zip nor gzip-tar; Detail names its type
 	Truncated    = reasons.Truncated    // the archive ends early
 	Malformed    = reasons.Malformed    // the archive is inconsistent or violates its format
-	HiddenData   = reasons.HiddenData   // the archive has bytes that belong to no listed file
-	Overlap      = reasons.Overlap      // two entries of the archive share bytes
+	HiddenData   = reasons.HiddenData   // the archive has too many bytes that belong to no listed file
+	Overlap      = reasons.Overlap      // the entries declare more bytes than the archive has
 	Unsupported  = reasons.Unsupported  // the archive uses an unsupported feature of its format
 	Encrypted    = reasons.Encrypted    // an entry is encrypted
 	Corrupt      = reasons.Corrupt      // the data does not decompress to what its headers declare
@@ -34,7 +34,7 @@ const (
 	FileMissing    = reasons.FileMissing    // a file is listed in sha256sums, but not in the archive
 	FileNotListed  = reasons.FileNotListed  // a file is in the archive, but not listed in sha256sums
 	DigestMismatch = reasons.DigestMismatch // a file does not match its digest in sha256sums
-	NoManifest     = reasons.NoManifest     // manifest.json is missing; only older library versions report this
+	NoManifest     = reasons.NoManifest     // manifest.json is missing; found only in stored records
 	BadManifest    = reasons.BadManifest    // manifest.json is invalid
 
 	// Problems with signatures and validity.
@@ -167,6 +167,11 @@ func refuse(reason, name, detail string) *Error {
 // tooLarge returns a TooLarge Error for the named limit of the Policy.
 func tooLarge(limit, name, detail string) *Error {
 	return &Error{Reason: TooLarge, Name: name, Detail: detail, Limit: limit}
+}
+
+// digestMismatch returns the Error for a file whose content differs from its digest in sha256sums.
+func digestMismatch(name string) *Error {
+	return &Error{Reason: DigestMismatch, Name: name, Detail: "is not what " + SumsName + " says", Err: ErrDigest}
 }
 
 // quoteName shortens and quotes a file name as needed for printing. A name from an archive could otherwise forge log

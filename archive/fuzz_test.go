@@ -1,18 +1,15 @@
 package archive_test
 
 import (
-	"archive/zip"
 	"bytes"
 	"errors"
-	"io"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
 )
 
-// FuzzScan looks for archives that crash the reader, and for zip archives that
-// it accepts and archive/zip reads differently.
+// FuzzScan looks for archives that crash the reader, and for accepted ones that Repack spoils.
 func FuzzScan(f *testing.F) {
 	good := releaseZip([]archivertest.ZipFile{{Name: serverPath, Content: server, Deflate: true, Flags: 8}}, archivertest.ZipEnd{})
 	f.Add(good)
@@ -47,25 +44,16 @@ func fuzzOne(t *testing.T, b []byte) {
 		}
 	}
 	_, err = checkBytes(t, b, archive.Policy{MaxUnpacked: 1 << 20})
-	if err != nil || !bytes.HasPrefix(b, []byte("PK")) {
+	if err != nil {
 		return
 	}
-	z, err := zip.NewReader(bytes.NewReader(b), int64(len(b)))
-	if err != nil {
-		t.Fatalf("accepted, but archive/zip says %v", err)
+
+	var repacked bytes.Buffer
+	if err := archive.Repack(&repacked, bytes.NewReader(b), int64(len(b))); err != nil {
+		t.Fatalf("accepted, but Repack says %v", err)
 	}
-	for _, f := range z.File {
-		r, err := f.Open()
-		if err != nil {
-			t.Fatalf("accepted, but archive/zip says %v", err)
-		}
-		content, err := io.ReadAll(r)
-		if err != nil {
-			t.Fatalf("accepted, but archive/zip says %v of %q", err, f.Name)
-		}
-		if size, ok := h.Sizes[f.Name]; ok && size != int64(len(content)) {
-			t.Errorf("%q has %d bytes for archive/zip, and %d here", f.Name, len(content), size)
-		}
+	if _, err := checkBytes(t, repacked.Bytes(), archive.Policy{MaxUnpacked: 1 << 20}); err != nil {
+		t.Errorf("accepted, but not after Repack: %v", err)
 	}
 }
 

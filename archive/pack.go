@@ -39,8 +39,13 @@ type PackFile struct {
 	Executable bool                          // gives the file mode 0755, which files under bin/ always get
 }
 
-// maxPacked keeps an archive small enough for zip without zip64.
+// maxPacked keeps an archive small enough for zip without zip64, which library version 0.7.0 refuses.
 const maxPacked = 4<<30 - 64<<20
+
+// overPackLimit returns the refusal for the file that takes an archive over maxPacked.
+func overPackLimit(name string) *Error {
+	return refuse(TooLarge, name, fmt.Sprintf("this file takes the archive over the limit of %d bytes", int64(maxPacked)))
+}
 
 // Pack writes an unsigned release archive to w, and returns its description. The output is reproducible with the same
 // Go version: file times, owners and order do not affect it. Each file is read twice, and only a buffer is held in
@@ -83,11 +88,8 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 	} else {
 		err = packZip(out, members, c.Stored)
 	}
-	if _, refused := asError(err); refused {
-		return Release{}, err
-	}
 	if err != nil {
-		return Release{}, fmt.Errorf("archive: pack: %w", err)
+		return Release{}, operationError("pack", err)
 	}
 
 	release.Archive = digestOfSum(out.hash.Sum(nil))
@@ -111,14 +113,16 @@ func describePacked(manifest []byte, members []packMember) (Release, []byte, err
 		release.Files = append(release.Files, File{Name: m.name, Digest: m.digest, Size: m.size, Platform: platform})
 		release.Unpacked += m.size
 		if release.Unpacked > maxPacked {
-			detail := fmt.Sprintf("this file takes the archive over the limit of %d bytes", int64(maxPacked))
-			return Release{}, nil, refuse(TooLarge, m.name, detail)
+			return Release{}, nil, overPackLimit(m.name)
 		}
 	}
 
 	slices.SortStableFunc(release.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortStableFunc(sums, func(a, b sum) int { return strings.Compare(a.name, b.name) })
 	text := formatSums(sums)
+	if len(text) > maxSums {
+		return Release{}, nil, refuse(TooLarge, SumsName, fmt.Sprintf("would have more than %d bytes", maxSums))
+	}
 	release.Sums = DigestOf(text)
 	return release, text, nil
 }

@@ -37,21 +37,33 @@ func packZip(w io.Writer, members []packMember, stored bool) error {
 
 // createZipEntry writes the header of member, and returns the writer for its content. stored disables compression.
 func createZipEntry(archive *zip.Writer, member packMember, stored bool) (io.Writer, error) {
-	//lint:ignore SA1019 Modified would add a field with the time to some entries and not to others
-	header := &zip.FileHeader{Name: member.name, Method: zip.Deflate, ModifiedDate: dosEpoch}
-	header.SetMode(member.mode())
-	if !stored && member.size != 0 {
-		return archive.CreateHeader(header)
+	if stored || member.size == 0 {
+		return archive.CreateRaw(storedZipHeader(member))
 	}
+	header := zipHeader(member)
+	header.Method = zip.Deflate
+	return archive.CreateHeader(header)
+}
 
-	// Without compression the sizes are known, so no data descriptor follows.
+// zipHeader returns a header with the name and the mode of member, and a fixed date.
+func zipHeader(member packMember) *zip.FileHeader {
+	//lint:ignore SA1019 Modified would add a field with the time to some entries and not to others
+	header := &zip.FileHeader{Name: member.name, ModifiedDate: dosEpoch}
+	header.SetMode(member.mode())
+	return header
+}
+
+// storedZipHeader returns the complete header of member without compression. The sizes are known, so no data descriptor
+// follows.
+func storedZipHeader(member packMember) *zip.FileHeader {
+	header := zipHeader(member)
 	header.Method = zip.Store
 	header.ReaderVersion = 10
 	header.CRC32 = member.crc
 	header.CreatorVersion |= 20
 	header.CompressedSize64 = uint64(member.size)
 	header.UncompressedSize64 = uint64(member.size)
-	return archive.CreateRaw(header)
+	return header
 }
 
 // packTar writes members to w as a gzip-compressed tar archive, in order. stored disables compression.
@@ -61,10 +73,7 @@ func packTar(w io.Writer, members []packMember, stored bool) error {
 		return err
 	}
 	for _, m := range members {
-		if err := t.header(m.name, m.size, m.exec); err != nil {
-			return err
-		}
-		if err := m.copyTo(t.tar); err != nil {
+		if err := t.add(m); err != nil {
 			return err
 		}
 	}
@@ -91,13 +100,28 @@ func newTarWriter(w io.Writer, stored bool) (*tarWriter, error) {
 	return &tarWriter{tar.NewWriter(z), z, buf}, nil
 }
 
+func (t *tarWriter) add(m packMember) error {
+	if err := t.header(m); err != nil {
+		return err
+	}
+	return m.copyTo(t.tar)
+}
+
+func (t *tarWriter) copy(m packMember, _ entry, content io.Reader) error {
+	if err := t.header(m); err != nil {
+		return err
+	}
+	_, err := io.CopyBuffer(onlyWriter{t.tar}, content, make([]byte, copyBuffer))
+	return err
+}
+
 // header starts the next file, with a fixed time and owner.
-func (t *tarWriter) header(name string, size int64, exec bool) error {
+func (t *tarWriter) header(m packMember) error {
 	h := &tar.Header{
 		Typeflag: tar.TypeReg,
-		Name:     name,
-		Size:     size,
-		Mode:     int64(packMember{exec: exec}.mode()),
+		Name:     m.name,
+		Size:     m.size,
+		Mode:     int64(m.mode()),
 		ModTime:  time.Unix(0, 0),
 		Format:   tar.FormatUSTAR,
 	}

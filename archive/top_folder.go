@@ -84,27 +84,6 @@ func (f folder) relativeName(name string) (inner string, elsewhere bool) {
 	return inner, !ok && isSafePath(name)
 }
 
-// check returns an error if an archive entry has an unsafe name. It accepts any name during the preliminary scan
-// (f.loose), which only looks for a folder that encloses all files.
-func (f folder) check(name string) error {
-	if err := checkName(name); err != nil && !f.loose {
-		return err
-	}
-	return nil
-}
-
-// add records the name of an archive entry in names, and refuses a duplicate. It does nothing during the preliminary
-// scan (f.loose), which only looks for a folder that encloses all files.
-func (f folder) add(names *nameSet, name string, dir bool) error {
-	if f.loose {
-		return nil
-	}
-	if err := names.add(name, dir); err != nil {
-		return err
-	}
-	return nil
-}
-
 // isDesktopArtifact reports whether name is the metadata or icon that macOS stores for a folder. Such entries are
 // ignored, although their names are invalid in a release.
 func isDesktopArtifact(name string) bool {

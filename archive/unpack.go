@@ -24,7 +24,7 @@ const (
 type unpacker struct {
 	store     Store
 	archive   Digest
-	container container
+	container *container
 	release   Release
 
 	mu  sync.Mutex
@@ -88,7 +88,7 @@ func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
 		return nil
 	}
 
-	if _, indexed := u.container.(*zipContainer); !indexed {
+	if u.container.format == TarGzip {
 		all := make(map[string]File)
 		for _, f := range files {
 			all[f.Name] = f
@@ -150,14 +150,14 @@ func (u *unpacker) work(ctx context.Context, queue <-chan map[string]File) error
 	}
 	defer src.Close()
 	for batch := range queue {
-		inBatch := func(e entry) bool {
-			_, ok := batch[e.name]
-			return ok
-		}
-		store := func(e entry, r io.Reader) error {
-			return u.putOne(ctx, batch[e.name].Digest, r, e.name)
-		}
-		if err := u.container.walk(src, inBatch, store); err != nil {
+		err := u.container.walk(src, func(e entry, content io.Reader) error {
+			file, inBatch := batch[e.name]
+			if !inBatch {
+				return nil
+			}
+			return u.putOne(ctx, file.Digest, content, e.name)
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -189,7 +189,7 @@ func (u *unpacker) putOne(ctx context.Context, d Digest, r io.Reader, name strin
 		return e
 	}
 	if errors.Is(err, ErrDigest) {
-		return &Error{Reason: DigestMismatch, Name: name, Detail: "is not what " + SumsName + " says", Err: ErrDigest}
+		return digestMismatch(name)
 	}
 	return fmt.Errorf("unpack %s: %w", quoteName(name), err)
 }

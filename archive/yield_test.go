@@ -35,8 +35,8 @@ func TestTarYieldsToTheApplication(t *testing.T) {
 	if err := errors.Join(w.Close(), z.Close()); err != nil {
 		t.Fatal(err)
 	}
-	app, c := schedtest.NewApp(t), tarContainer{size: int64(packed.Len()), unpacked: 1 << 20}
-	err := c.each(bytes.NewReader(packed.Bytes()), func(entry, io.Reader) error {
+	app, c := schedtest.NewApp(t), container{format: TarGzip, size: int64(packed.Len()), maxUnpacked: 1 << 20}
+	err := c.walk(bytes.NewReader(packed.Bytes()), func(entry, io.Reader) error {
 		app.Step()
 		return nil
 	})

@@ -46,7 +46,29 @@ func withFile(f archivertest.ZipFile) []byte {
 	return releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{serverPath: server, f.Name: f.Content})}, f}, archivertest.ZipEnd{})
 }
 
-func TestZipCases(t *testing.T) {
+// An archiveCase is an archive, and the reason for which it is refused. Without one, it is accepted.
+type archiveCase struct {
+	name   string
+	b      []byte
+	reason string
+}
+
+func checkCases(t *testing.T, cases []archiveCase) {
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			left, err := checkBytes(t, c.b, archive.Policy{MaxUnpacked: 2 << 20})
+			wantReason(t, err, c.reason)
+			if c.reason != "" && left != 1 {
+				t.Errorf("%d blobs are in the store after the refusal, want the archive alone", left)
+			}
+		})
+	}
+}
+
+func TestZipCases(t *testing.T) { checkCases(t, zipCases()) }
+
+// zipCases returns usual, odd and hostile zip archives. Each name begins with the number of its class.
+func zipCases() []archiveCase {
 	mode := func(m uint32) *uint32 { return archivertest.Ptr(m << 16) }
 	prog := func(f archivertest.ZipFile) []byte {
 		f.Name, f.Content = serverPath, server
@@ -66,11 +88,7 @@ func TestZipCases(t *testing.T) {
 		}
 		return files
 	}
-	for _, c := range []struct {
-		name   string // number of the class and what it is
-		b      []byte
-		reason string // "" is accepted
-	}{
+	return []archiveCase{
 		{"00 good", good, ""},
 		{"01 parent", withFile(archivertest.ZipFile{Name: "../x"}), archive.BadName},
 		{"02 absolute", withFile(archivertest.ZipFile{Name: "/etc/x"}), archive.BadName},
@@ -115,77 +133,78 @@ func TestZipCases(t *testing.T) {
 		{"28 setuid without type, from DOS", prog(archivertest.ZipFile{Attributes: mode(0o4755), MadeBy: 20}), archive.SetuidRefused},
 		{"29 directory with data", withFile(archivertest.ZipFile{Name: "d/", Content: "x"}), archive.SpecialFile},
 		{"29 directory of jar", releaseZip([]archivertest.ZipFile{{Name: "d/", Method: archivertest.Ptr(uint16(8)), Data: []byte{3, 0}}}, archivertest.ZipEnd{}), ""},
-		{"29 directory with two other bytes", releaseZip([]archivertest.ZipFile{{Name: "d/", Method: archivertest.Ptr(uint16(8)), Data: []byte("xx")}}, archivertest.ZipEnd{}), archive.Corrupt},
+		{"29 directory with two other bytes", releaseZip([]archivertest.ZipFile{{Name: "d/", Method: archivertest.Ptr(uint16(8)), Data: []byte("xx")}}, archivertest.ZipEnd{}), ""},
 		{"30 directory mode", withFile(archivertest.ZipFile{Name: "d", Attributes: mode(0o040755)}), archive.SpecialFile},
-		{"30 DOS directory", withFile(archivertest.ZipFile{Name: "d", Attributes: archivertest.Ptr(uint32(0x10))}), archive.SpecialFile},
-		{"31 local name", prog(archivertest.ZipFile{LocalName: "bin/linux/amd64/sErver"}), archive.Malformed},
-		{"32 local method", prog(archivertest.ZipFile{LocalMethod: archivertest.Ptr(uint16(8))}), archive.Malformed},
-		{"32 local flags", prog(archivertest.ZipFile{LocalFlags: archivertest.Ptr(uint16(2))}), archive.Malformed},
-		{"33 local size", prog(archivertest.ZipFile{LocalSize: archivertest.Ptr(size + 1)}), archive.Malformed},
-		{"34 local CRC", prog(archivertest.ZipFile{LocalCRC: archivertest.Ptr(crc + 1)}), archive.Malformed},
+		{"30 DOS directory", withFile(archivertest.ZipFile{Name: "d", Attributes: archivertest.Ptr(uint32(0x10))}), ""},
+		{"31 local name", prog(archivertest.ZipFile{LocalName: "bin/linux/amd64/sErver"}), ""},
+		{"32 local method", prog(archivertest.ZipFile{LocalMethod: archivertest.Ptr(uint16(8))}), ""},
+		{"32 local flags", prog(archivertest.ZipFile{LocalFlags: archivertest.Ptr(uint16(2))}), ""},
+		{"33 local size", prog(archivertest.ZipFile{LocalSize: archivertest.Ptr(size + 1)}), ""},
+		{"34 local CRC", prog(archivertest.ZipFile{LocalCRC: archivertest.Ptr(crc + 1)}), ""},
 		{"35 wrong CRC", prog(archivertest.ZipFile{CRC: archivertest.Ptr(crc + 1)}), archive.Corrupt},
-		{"36 no CRC", prog(archivertest.ZipFile{CRC: archivertest.Ptr(uint32(0))}), archive.Corrupt},
+		{"36 no CRC", prog(archivertest.ZipFile{CRC: archivertest.Ptr(uint32(0))}), ""},
 		{"37 size too small", prog(archivertest.ZipFile{Deflate: true, Size: archivertest.Ptr(size - 1)}), archive.Corrupt},
 		{"38 size too large", prog(archivertest.ZipFile{Deflate: true, Size: archivertest.Ptr(size + 1)}), archive.Corrupt},
-		{"39 stored with two sizes", prog(archivertest.ZipFile{Size: archivertest.Ptr(size - 1)}), archive.Malformed},
+		{"39 stored with two sizes", prog(archivertest.ZipFile{Size: archivertest.Ptr(size - 1)}), archive.Corrupt},
 		{"40 encrypted", prog(archivertest.ZipFile{Flags: 1}), archive.Encrypted},
 		{"41 bzip2", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(12))}), archive.Unsupported},
 		{"41 zstd", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(93))}), archive.Unsupported},
 		{"41 AES", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(99))}), archive.Unsupported},
-		{"41 patch flag", prog(archivertest.ZipFile{Flags: 0x20}), archive.Unsupported},
-		{"42 disk of entry", prog(archivertest.ZipFile{Disk: 7}), archive.Unsupported},
-		{"42 disk of end", ending(archivertest.ZipEnd{Disk: 1}), archive.Unsupported},
-		{"43 Unicode path", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0x7075, "\x01abcdx")}), archive.Unsupported},
-		{"43 local Unicode path", prog(archivertest.ZipFile{LocalExtra: archivertest.ExtraField(0x7075, "\x01abcdx")}), archive.Unsupported},
+		{"41 patch flag", prog(archivertest.ZipFile{Flags: 0x20}), ""},
+		{"42 disk of entry", prog(archivertest.ZipFile{Disk: 7}), ""},
+		{"42 disk of end", ending(archivertest.ZipEnd{Disk: 1}), ""},
+		{"43 Unicode path", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0x7075, "\x01abcdx")}), ""},
+		{"43 local Unicode path", prog(archivertest.ZipFile{LocalExtra: archivertest.ExtraField(0x7075, "\x01abcdx")}), ""},
 		{"43 times and owner", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0x5455, "\x01abcd"), LocalExtra: archivertest.ExtraField(0x7875, "\x01")}), ""},
-		{"44 entry comment", prog(archivertest.ZipFile{Comment: "\x1b[2J"}), archive.Unsupported},
-		{"44 archive comment", ending(archivertest.ZipEnd{Comment: "\x1b[2J"}), archive.Unsupported},
+		{"44 entry comment", prog(archivertest.ZipFile{Comment: "\x1b[2J"}), ""},
+		{"44 archive comment", ending(archivertest.ZipEnd{Comment: "\x1b[2J"}), ""},
 		{"44 a commit as the comment", ending(archivertest.ZipEnd{Comment: strings.Repeat("0a", 20)}), ""},
-		{"44 as long as a commit", ending(archivertest.ZipEnd{Comment: strings.Repeat("PK", 20)}), archive.Unsupported},
-		{"43 extra of jar with data", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0xcafe, "x")}), archive.Malformed},
-		{"45 extra cut off", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0x5455, "abcd")[:6]}), archive.Malformed},
-		{"45 extra of three bytes", prog(archivertest.ZipFile{Extra: []byte{0x55, 0x54, 0}}), archive.Malformed},
+		{"44 as long as a commit", ending(archivertest.ZipEnd{Comment: strings.Repeat("PK", 20)}), ""},
+		{"43 extra of jar with data", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0xcafe, "x")}), ""},
+		{"45 extra cut off", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0x5455, "abcd")[:6]}), ""},
+		{"45 extra of three bytes", prog(archivertest.ZipFile{Extra: []byte{0x55, 0x54, 0}}), ""},
 		{"46 corrupt deflate", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(8)), Data: []byte("\xff\xff\xff\xff\xff\xff")}), archive.Corrupt},
 		{"47 bytes behind deflate", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(8)), Data: append(archivertest.Deflated(server), "hidden"...)}), archive.Corrupt},
-		{"48 offset beyond end", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(1 << 20))}), archive.HiddenData},
-		{"49 offset into data", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(3))}), archive.Overlap},
-		{"50 zip64 marks", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(0xffffffff))}), archive.Unsupported},
+		{"48 offset beyond end", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(1 << 20))}), archive.Malformed},
+		{"49 offset into data", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(3))}), archive.Malformed},
+		{"50 zip64 marks", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(0xffffffff))}), archive.Truncated},
 		{"51 packed past end", prog(archivertest.ZipFile{Deflate: true, Packed: archivertest.Ptr(uint32(1 << 20))}), archive.Overlap},
-		{"52 zip64 extra", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(1, "abc")}), archive.Unsupported},
-		{"53 zip64 size", prog(archivertest.ZipFile{Size: archivertest.Ptr(uint32(0xffffffff)), Extra: archivertest.ExtraField(1, "\x00\x00\x00\x00\x00\x00\x00\x40")}), archive.Unsupported},
-		{"53 version 45", prog(archivertest.ZipFile{Need: 45}), archive.Unsupported},
+		{"52 zip64 extra", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(1, "abc")}), ""},
+		{"53 zip64 size", prog(archivertest.ZipFile{Size: archivertest.Ptr(uint32(0xffffffff)), Extra: archivertest.ExtraField(1, "\x00\x00\x00\x00\x00\x00\x00\x40")}), archive.TooLarge},
+		{"53 zip64 end record", withZip64End(good, 2), ""},
+		{"53 zip64 with 257 entries", withZip64End(good, 257), archive.TooManyFiles},
+		{"53 version 45", prog(archivertest.ZipFile{Need: 45}), ""},
 		{"54 descriptor", prog(archivertest.ZipFile{Flags: 8}), ""},
 		{"54 descriptor, size known", prog(archivertest.ZipFile{Flags: 8, LocalSize: archivertest.Ptr(size)}), ""},
-		{"54 descriptor, another size", prog(archivertest.ZipFile{Flags: 8, LocalSize: archivertest.Ptr(size + 1)}), archive.Malformed},
+		{"54 descriptor, another size", prog(archivertest.ZipFile{Flags: 8, LocalSize: archivertest.Ptr(size + 1)}), ""},
 		{"54 descriptor, deflated", prog(archivertest.ZipFile{Flags: 8, Deflate: true}), ""},
-		{"55 descriptor CRC", prog(archivertest.ZipFile{Flags: 8, Descriptor: archivertest.Descriptor(crc+1, size, size)}), archive.Malformed},
-		{"56 no descriptor", prog(archivertest.ZipFile{Flags: 8, Descriptor: []byte{}}), archive.Overlap},
-		{"56 no descriptor, more behind", two(archivertest.ZipFile{Name: serverPath, Content: server, Flags: 8, Descriptor: []byte{}}, archivertest.ZipFile{Name: "z", Content: strings.Repeat("z", 99)}), archive.Malformed},
-		{"57 descriptor size", prog(archivertest.ZipFile{Flags: 8, Descriptor: archivertest.Descriptor(crc, size, size+1)}), archive.Malformed},
-		{"58 full overlap", two(archivertest.ZipFile{Name: "a"}, archivertest.ZipFile{Name: "b", NoLocal: true, Offset: archivertest.Ptr(uint32(0))}), archive.Overlap},
+		{"55 descriptor CRC", prog(archivertest.ZipFile{Flags: 8, Descriptor: archivertest.Descriptor(crc+1, size, size)}), archive.Corrupt},
+		{"56 no descriptor", prog(archivertest.ZipFile{Flags: 8, Descriptor: []byte{}}), archive.Corrupt},
+		{"57 descriptor size", prog(archivertest.ZipFile{Flags: 8, Descriptor: archivertest.Descriptor(crc, size, size+1)}), ""},
+		{"58 full overlap", two(archivertest.ZipFile{Name: "a"}, archivertest.ZipFile{Name: "b", NoLocal: true, Offset: archivertest.Ptr(uint32(0))}), archive.FileNotListed},
 		{"59 listed twice", releaseZip([]archivertest.ZipFile{{Name: "a"}, {Name: "a", NoLocal: true}}, archivertest.ZipEnd{}), archive.DuplicateName},
 		{"60 overlap kernel", overlapKernel(), archive.Overlap},
 		{"61 quoted overlap", quotedOverlap(20, 64<<10), archive.Overlap},
 		{"62 bomb", withFile(archivertest.ZipFile{Name: "z", Content: strings.Repeat("\x00", 3<<20), Deflate: true}), archive.TooLarge},
-		{"62 impossible ratio", withFile(archivertest.ZipFile{Name: "z", Deflate: true, Size: archivertest.Ptr(uint32(1 << 20)), Content: "z"}), archive.Malformed},
-		{"63 hidden entry", releaseZip([]archivertest.ZipFile{{Name: "h", NoCentral: true, Content: "x"}, {Name: "z"}}, archivertest.ZipEnd{}), archive.HiddenData},
-		{"63 hidden entry last", releaseZip([]archivertest.ZipFile{{Name: "h", NoCentral: true, Content: "x"}}, archivertest.ZipEnd{}), archive.HiddenData},
-		{"64 gap", ending(archivertest.ZipEnd{Gap: []byte("junk")}), archive.HiddenData},
-		{"64 gap behind the directory", ending(archivertest.ZipEnd{AfterDir: []byte("junk")}), archive.HiddenData},
+		{"62 impossible ratio", withFile(archivertest.ZipFile{Name: "z", Deflate: true, Size: archivertest.Ptr(uint32(1 << 20)), Content: "z"}), archive.Corrupt},
+		{"63 hidden entry", releaseZip([]archivertest.ZipFile{{Name: "h", NoCentral: true, Content: "x"}, {Name: "z"}}, archivertest.ZipEnd{}), archive.FileNotListed},
+		{"63 hidden entry last", releaseZip([]archivertest.ZipFile{{Name: "h", NoCentral: true, Content: "x"}}, archivertest.ZipEnd{}), ""},
+		{"64 gap", ending(archivertest.ZipEnd{Gap: []byte("junk")}), ""},
+		{"64 gap behind the directory", ending(archivertest.ZipEnd{AfterDir: []byte("junk")}), ""},
 		{"65 shell prefix", ending(archivertest.ZipEnd{Prefix: []byte("#!/bin/sh\n")}), archive.NotAnArchive},
-		{"65 prefix of an entry", ending(archivertest.ZipEnd{Prefix: good[:60]}), archive.HiddenData},
-		{"66 trailing junk", ending(archivertest.ZipEnd{Trailer: []byte("junk")}), archive.HiddenData},
-		{"67 two archives", ending(archivertest.ZipEnd{Prefix: good}), archive.HiddenData},
-		{"68 archive in comment", ending(archivertest.ZipEnd{Comment: string(good)}), archive.HiddenData},
-		{"69 count lower", ending(archivertest.ZipEnd{Count: archivertest.Ptr(uint16(1))}), archive.Malformed},
-		{"69 count higher", ending(archivertest.ZipEnd{Count: archivertest.Ptr(uint16(3))}), archive.Malformed},
-		{"69 two counts", ending(archivertest.ZipEnd{CountOnDisk: archivertest.Ptr(uint16(1))}), archive.Malformed},
-		{"70 65537 entries, said to be one", archivertest.Zip(many(65537), archivertest.ZipEnd{Count: archivertest.Ptr(uint16(1))}), archive.TooLarge},
+		{"65 prefix of an entry", ending(archivertest.ZipEnd{Prefix: good[:60]}), ""},
+		{"66 trailing junk", ending(archivertest.ZipEnd{Trailer: []byte("junk")}), ""},
+		{"67 two archives", ending(archivertest.ZipEnd{Prefix: good}), ""},
+		{"68 archive in comment", ending(archivertest.ZipEnd{Comment: string(good)}), ""},
+		{"69 count lower", ending(archivertest.ZipEnd{Count: archivertest.Ptr(uint16(1))}), archive.Truncated},
+		{"69 count higher", ending(archivertest.ZipEnd{Count: archivertest.Ptr(uint16(3))}), archive.Truncated},
+		{"69 two counts", ending(archivertest.ZipEnd{CountOnDisk: archivertest.Ptr(uint16(1))}), ""},
+		{"70 65537 entries, said to be one", archivertest.Zip(many(65537), archivertest.ZipEnd{Count: archivertest.Ptr(uint16(1))}), archive.TooManyFiles},
 		{"71 257 entries", releaseZip(many(255), archivertest.ZipEnd{}), archive.TooManyFiles},
 		{"71 256 entries", releaseZip(many(254), archivertest.ZipEnd{}), archive.FileNotListed},
-		{"72 comment length", ending(archivertest.ZipEnd{CommentLen: archivertest.Ptr(uint16(9))}), archive.HiddenData},
-		{"73 directory offset", ending(archivertest.ZipEnd{DirOffset: archivertest.Ptr(uint32(1 << 30))}), archive.Truncated},
-		{"73 directory size", ending(archivertest.ZipEnd{DirSize: archivertest.Ptr(uint32(10))}), archive.HiddenData},
+		{"72 comment length", ending(archivertest.ZipEnd{CommentLen: archivertest.Ptr(uint16(9))}), archive.Truncated},
+		{"73 directory offset", ending(archivertest.ZipEnd{DirOffset: archivertest.Ptr(uint32(1 << 30))}), archive.Malformed},
+		{"73 directory size", ending(archivertest.ZipEnd{DirSize: archivertest.Ptr(uint32(10))}), ""},
 		{"74 empty file", nil, archive.NotAnArchive},
 		{"74 empty archive", archivertest.Zip(nil, archivertest.ZipEnd{}), archive.NoSums},
 		{"74 truncated tail", good[:len(good)-5], archive.Truncated},
@@ -197,20 +216,30 @@ func TestZipCases(t *testing.T) {
 		{"78 not there", releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{serverPath: server, "x": ""})}}, archivertest.ZipEnd{}), archive.FileMissing},
 		{"78 other content", releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{serverPath: "other"})}}, archivertest.ZipEnd{}), archive.DigestMismatch},
 		{"79 sums too large", releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: strings.Repeat("a", 64<<10+1)}}, archivertest.ZipEnd{}), archive.TooLarge},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			left, err := checkBytes(t, c.b, archive.Policy{MaxUnpacked: 2 << 20})
-			wantReason(t, err, c.reason)
-			if c.reason != "" && left != 1 {
-				t.Errorf("%d blobs are in the store after the refusal, want the archive alone", left)
-			}
-		})
 	}
 }
 
-// overlapKernel has fifty directory entries that share one compressed stream.
+// withZip64End replaces the end record of the archive b with those of zip64, which declare so many entries.
+func withZip64End(b []byte, entries uint64) []byte {
+	le := binary.LittleEndian
+	const endLen = 22
+	body, end := b[:len(b)-endLen], b[len(b)-endLen:]
+
+	out := append(bytes.Clone(body), "PK\x06\x06"...)
+	out = le.AppendUint64(out, 44)                          // the length of the rest
+	out = append(out, 45, 3, 45, 0, 0, 0, 0, 0, 0, 0, 0, 0) // versions and disks
+	out = le.AppendUint64(le.AppendUint64(out, entries), entries)
+	out = le.AppendUint64(out, uint64(le.Uint32(end[12:]))) // the size of the directory
+	out = le.AppendUint64(out, uint64(le.Uint32(end[16:]))) // its offset
+
+	out = append(out, "PK\x06\x07\x00\x00\x00\x00"...)
+	out = le.AppendUint32(le.AppendUint64(out, uint64(len(body))), 1)
+	return append(out, "PK\x05\x06\x00\x00\x00\x00"+strings.Repeat("\xff", 12)+"\x00\x00"...)
+}
+
+// overlapKernel has fifty directory entries that share their data.
 func overlapKernel() []byte {
-	kernel := archivertest.ZipFile{Name: "k", Content: strings.Repeat("\x00", 10<<10), Deflate: true}
+	kernel := archivertest.ZipFile{Name: "k", Content: strings.Repeat("\x00", 10<<10)}
 	files := []archivertest.ZipFile{kernel}
 	for i := range 50 {
 		f := kernel

@@ -132,7 +132,6 @@ func TestBadArchivesAreRefused(t *testing.T) {
 		{"half a zip", good[:len(good)/2], http.StatusUnprocessableEntity, archive.Truncated},
 		{"half a tarball", tarball[:len(tarball)/2], http.StatusUnprocessableEntity, archive.Truncated},
 		{"tarball without its last byte", tarball[:len(tarball)-1], http.StatusUnprocessableEntity, archive.Truncated},
-		{"bytes behind the zip", append(slices.Clone(good), "more"...), http.StatusUnprocessableEntity, archive.HiddenData},
 		{"file changed", rezip(t, good, of(inArchive("kvd"), func(e *entry) { e.data[len(e.data)/2] ^= 1 })),
 			http.StatusUnprocessableEntity, archive.DigestMismatch},
 		{"file missing", rezip(t, good, func(e []entry) []entry {

@@ -196,7 +196,7 @@ func (f *Folder) cleanNotes(text string) string {
 	return strings.ToValidUTF8(text[:maxNotes], "") + "\n[...]"
 }
 
-// build writes the signed archives of the release d into the directory work, and returns their feed entries. It copies
+// build writes the signed archives of the release d into the directory work, and returns their feed entries. It repacks
 // d.Archive if that is set. Otherwise it packs one archive per platform and, unless there is exactly one platform, a
 // combined one.
 func (f *Folder) build(ctx context.Context, d Draft, work string) (entries []feed.Archive, err error) {
@@ -304,14 +304,37 @@ func (f *Folder) pack(to string, c archive.PackConfig) error {
 	return nil
 }
 
-// copySigned copies a signed archive, after verifying that its files match its checksums.
+// copySigned verifies a signed archive, and writes it in the form that the servers of every supported library version
+// read. An archive that the feed already has is copied as it is, since its digest must not change.
 func (f *Folder) copySigned(to, from string) error {
-	return withFile(from, func(src *os.File, size int64) error {
-		if err := archive.Sign(io.Discard, src, size, f.c.Keys[0], ""); err != nil { // Sign verifies every file
+	given, err := f.describe(from, nil)
+	if err != nil {
+		return err
+	}
+
+	written := sha256.New()
+	err = withFile(from, func(src *os.File, size int64) error {
+		return create(to, func(w io.Writer) error {
+			w = io.MultiWriter(w, written)
+			if !f.isPublished(given) {
+				return archive.Repack(w, src, size)
+			}
+			_, err := io.Copy(w, io.NewSectionReader(src, 0, size))
 			return err
-		}
-		return create(to, func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(src, 0, size)); return err })
+		})
 	})
+	if err == nil && hex.EncodeToString(written.Sum(nil)) != given.SHA256 {
+		f.note("the archive is repacked so that every server can read it: it keeps its files and signatures, " +
+			"but has another digest")
+	}
+	return err
+}
+
+// isPublished reports whether the feed has an archive with the digest of a.
+func (f *Folder) isPublished(a feed.Archive) bool {
+	sameDigest := func(other feed.Archive) bool { return other.SHA256 == a.SHA256 }
+	hasIt := func(r feed.Release) bool { return slices.ContainsFunc(r.Archives, sameDigest) }
+	return slices.ContainsFunc(f.Feed.Releases, hasIt)
 }
 
 // describe returns the platforms, size and digest of the archive at path, for its entry in the feed. It refuses an
