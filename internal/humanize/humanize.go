@@ -1,5 +1,5 @@
-// Package humanize formats sizes, counts and lists for people, and parses durations such as "3d". It imports no other
-// package of this module.
+// Package humanize formats sizes, counts, lists and durations for people, and parses durations such as "3d". It imports
+// no other package of this module.
 package humanize
 
 import (

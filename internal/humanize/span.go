@@ -7,6 +7,16 @@ import (
 	"time"
 )
 
+const day = 24 * time.Hour
+
+// Span formats d as an operator would type it, such as 1m30s, 2h or 3d.
+func Span(d time.Duration) string {
+	if d >= day && d%day == 0 {
+		return strconv.Itoa(int(d/day)) + "d"
+	}
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+}
+
 // ParseSpan parses a duration of at most a year, such as 90m, 3d, 1d12h, 2w or 1y. A year has 365 days.
 func ParseSpan(text string) (time.Duration, bool) {
 	days, rest, ok := cutDays(text)
@@ -14,7 +24,6 @@ func ParseSpan(text string) (time.Duration, bool) {
 		return 0, false
 	}
 
-	const day = 24 * time.Hour
 	remainder, err := time.ParseDuration(cmp.Or(rest, "0"))
 	total := time.Duration(days)*day + remainder
 	// The remainder is checked too, because the total may have overflowed.

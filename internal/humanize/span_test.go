@@ -20,3 +20,13 @@ func TestParseSpan(t *testing.T) {
 		}
 	}
 }
+
+// Whatever Span prints can be given to a flag again.
+func TestSpan(t *testing.T) {
+	for _, text := range []string{"0s", "500ms", "10s", "1m", "1m30s", "10m", "1h", "1h0m5s", "2h30m", "1d", "36h", "3d"} {
+		d, ok := ParseSpan(text)
+		if got := Span(d); !ok || got != text {
+			t.Errorf("%s is printed as %s", text, got)
+		}
+	}
+}

@@ -157,7 +157,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 		s.done("replaced", notStartedText(&before), map[string]any{"run": file.replaces})
 	}
 	if body.sentAll() { // a server that has the archive already may answer without reading it
-		text := term.SizeText(file.Size) + " to " + server + " in " + term.TookText(body.took(began)) +
+		text := term.SizeText(file.Size) + " to " + server + " in " + term.SpanText(body.took(began)) +
 			", sha256 " + term.ShortDigest(string(file.Digest), 6, 4)
 		s.reporter.Done(screen.Step{
 			Word:    "uploaded",

@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+	"github.com/leaderlast/leaderlast/internal/humanize"
 )
 
 // runInterruptibly runs b until it returns, and prints its result. A signal or --timeout cancels the context of b.
@@ -12,7 +12,7 @@ func (s *session) runInterruptibly(ctx context.Context, b body, args []string) e
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if s.timeout > 0 {
-		cause := &timeoutCause{"your --timeout of " + term.LimitText(s.timeout) + " ended"}
+		cause := &timeoutCause{"your --timeout of " + humanize.Span(s.timeout) + " ended"}
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeoutCause(ctx, s.timeout, cause)
 		defer stop()

@@ -53,9 +53,6 @@ func TestMoments(t *testing.T) {
 	t.Run("cluster wide", func(t *testing.T) {
 		moments(t, "moments-cluster-120", setup{script: "cluster", width: 120, args: all}, 18*s, 50*s)
 	})
-	t.Run("cluster ascii", func(t *testing.T) {
-		moments(t, "moments-cluster-ascii", setup{script: "cluster", width: 80, ascii: true, args: all}, 3*s, 50*s)
-	})
 	t.Run("standalone", func(t *testing.T) {
 		moments(t, "moments-alone", setup{script: "alone", single: true, width: 80, args: all}, 3*s, 9*s, 12*s)
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -41,7 +42,7 @@ func (t *tree) addFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.StringP("output", "o", "text", "output format: text or json ("+t.variable("OUTPUT")+")")
 	f.String("progress", modeAuto, "progress display: auto, tty, plain or none ("+t.variable("PROGRESS")+")")
-	f.Duration("timeout", 0, "stop waiting after this long; the upgrade continues ("+t.variable("TIMEOUT")+")")
+	f.String("timeout", "", "stop waiting after this `duration`; the upgrade continues ("+t.variable("TIMEOUT")+")")
 	f.Bool("yes", false, "skip confirmation prompts ("+t.variable("YES")+")")
 	f.Bool("no-color", false, "disable colors (NO_COLOR)")
 	_ = cmd.RegisterFlagCompletionFunc("output", cli.Fixed("text", "json"))
@@ -100,13 +101,14 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 	}
 	o.json = output == "json"
 
-	var err error
-	timeout := t.setting(cmd, "timeout", "TIMEOUT")
-	o.timeout, err = time.ParseDuration(timeout)
-	if err != nil || o.timeout < 0 {
-		return o, usagef("the timeout %s", durationFault(timeout))
+	if timeout := t.setting(cmd, "timeout", "TIMEOUT"); timeout != "" {
+		var ok bool
+		if o.timeout, ok = humanize.ParseSpan(timeout); !ok {
+			return o, usagef("the timeout %s", durationFault(timeout))
+		}
 	}
 
+	var err error
 	o.mode, err = t.progressMode(cmd)
 	if err != nil {
 		return o, err

@@ -92,7 +92,7 @@ func TestTerminal(t *testing.T) {
 	root := &cobra.Command{Use: "provd"}
 	m := term.ThisMachine()
 	m.Getenv = func(name string) string {
-		return map[string]string{"TERM": "xterm", "LANG": "en_US.UTF-8", "NO_COLOR": "1"}[name]
+		return map[string]string{"TERM": "xterm", "NO_COLOR": "1"}[name]
 	}
 	m.Loc = time.UTC
 	root.AddCommand(New(Config{machine: &m}))

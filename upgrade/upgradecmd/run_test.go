@@ -38,7 +38,6 @@ type setup struct {
 	width    int  // of the terminal; 0 is none at all
 	height   int  // 24 if 0
 	onlyErr  bool // stdout is a file
-	ascii    bool
 	coloured bool
 	stdin    string // typed; stdin is a terminal then
 	single   bool   // one endpoint
@@ -124,8 +123,6 @@ func (r *running) root(t *testing.T) *cobra.Command {
 			switch {
 			case name == "TERM":
 				return "xterm"
-			case name == "LANG" && !r.ascii:
-				return "en_US.UTF-8"
 			case name == "NO_COLOR" && !r.coloured:
 				return "1"
 			}

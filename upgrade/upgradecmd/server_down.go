@@ -3,6 +3,7 @@ package upgradecmd
 import (
 	"context"
 
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -75,7 +76,7 @@ func restartAwaitedLines(v term.View, restarter string, output []string) []strin
 }
 
 func noProcessText() string {
-	return "no process has been seen for " + term.LimitText(limits.ServerDownAfter)
+	return "no process has been seen for " + humanize.Span(limits.ServerDownAfter)
 }
 
 // lastOutputLines formats the last output of a server, or says where to find it.

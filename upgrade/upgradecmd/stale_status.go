@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -52,7 +53,7 @@ func (c sizedClient) currentStatus(ctx context.Context) (api.Status, error) {
 		}
 
 		if outage == nil {
-			text := term.Clean(withoutCause(refusal, &status)) + "; waiting up to " + term.LimitText(patience) + "\n"
+			text := term.Clean(withoutCause(refusal, &status)) + "; waiting up to " + humanize.Span(patience) + "\n"
 			c.s.reporter.Aside(func() { _, _ = io.WriteString(c.s.err, text) })
 		}
 		outage = err

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
+	"github.com/leaderlast/leaderlast/internal/humanize"
 )
 
 // Time limits of an upload: for the server to read more data, and to respond after the last byte.
@@ -52,10 +52,10 @@ func (b *uploadBody) stop() { b.timer.Stop() }
 
 // stalled cancels the upload when its timer expires.
 func (b *uploadBody) stalled() {
-	text := "the server read nothing of the upload for " + term.LimitText(pieceLimit) +
+	text := "the server read nothing of the upload for " + humanize.Span(pieceLimit) +
 		": the upload is aborted, and the server discards it"
 	if b.sentAll() {
-		text = "the server has the whole archive, and did not respond for " + term.LimitText(answerLimit) +
+		text = "the server has the whole archive, and did not respond for " + humanize.Span(answerLimit) +
 			": see its status before trying again"
 	}
 	b.cancel(&stallError{text})

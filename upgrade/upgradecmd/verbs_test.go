@@ -315,8 +315,8 @@ func TestMembersListedAsDone(t *testing.T) {
 		change func(*script)
 		want   string
 	}{
-		{"given up", gone, " on m1 m2 in 2m 06s, without m3."},
-		{"elsewhere", astray, "rolled back: provd 4.11.2 on m1 m3 in 2m 06s. Leader: m2."},
+		{"given up", gone, " on m1 m2 in 2m6s, without m3."},
+		{"elsewhere", astray, "rolled back: provd 4.11.2 on m1 m3 in 2m6s. Leader: m2."},
 		{"elsewhere, the finding", astray, "! m2 runs 4.11.9, but should run 4.11.2.\n"},
 		{"elsewhere, the steps", astray, "Next:  provd upgrade FILE      # install the release that should run everywhere\n" +
 			"       provd upgrade rollback  #"},

@@ -356,8 +356,8 @@ func (w *watch) unknown(err error) error {
 	if situation.Single(last) {
 		who = "the server was not"
 	}
-	waited := term.LimitText(time.Since(w.outage.Since).Round(time.Minute))
-	memberLimit := term.LimitText(patience - time.Minute)
+	waited := humanize.Span(time.Since(w.outage.Since).Round(time.Minute))
+	memberLimit := humanize.Span(patience - time.Minute)
 
 	return &unknownError{err: err, lines: []string{
 		who + " reachable for " + waited + " (limit: the " + memberLimit + " that a member may take, plus 1m).",

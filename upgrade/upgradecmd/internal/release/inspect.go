@@ -118,7 +118,7 @@ func inspectText(s *Session, r inspectResult) []string {
 	head := term.Wrap("", "  ", inspectSummary(r), s.View.Width)
 
 	var footer []string
-	table := term.Table{Right: map[int]bool{1: true}}
+	var table term.Table
 	for _, f := range r.Release.Files {
 		isBinary := f.Platform.OS != ""
 		role := "other"

@@ -213,7 +213,7 @@ func unsignedPackLines(v *term.View, r *packResult) (lines []string) {
 
 // packedFileLines lists the first of the packed files with their sizes, and counts the others.
 func packedFileLines(r *packResult) []string {
-	table := term.Table{Right: map[int]bool{1: true}}
+	var table term.Table
 	listed := 0
 	for _, f := range r.Release.Files {
 		if f.Name != archive.ManifestName && listed < maxPackedNames {

@@ -65,7 +65,7 @@ func verdictPrefix(v term.View, s *api.Status) string {
 
 // trafficTable compares the traffic before and after the restart.
 func trafficTable(indent string, a tracking.Analysis) []string {
-	table := term.Table{Right: map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true, 6: true}}
+	var table term.Table
 	table.Add(indent, "PERIOD", "REQUESTS", "PER SEC", "ERRORS", "REJECTED", "LATENCY")
 
 	addRow := func(label string, traffic tracking.Traffic) {

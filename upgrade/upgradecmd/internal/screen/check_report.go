@@ -64,7 +64,7 @@ func checkedTable(v term.View, r api.CheckReport) []string {
 	tallies := talliesByMember(r.Checks)
 	asked := selfChecked(r.Checks)
 
-	table := term.Table{Min: []int{6, 6, 7}, Right: map[int]bool{3: true, 4: true, 5: true}}
+	table := term.Table{Min: []int{6, 6, 7}}
 	table.Add("MEMBER", "ROLE", "VERSION", "PASS", "WARN", "FAIL")
 	for _, m := range r.Members {
 		row := []string{term.Clean(m.ID), term.Clean(m.Role), VersionText(m.Version)}

@@ -27,6 +27,6 @@ func skewText(member string, ahead time.Duration) string {
 	if ahead < 0 {
 		side = "behind"
 	}
-	return "the clock of " + term.Clean(member) + " is " + term.ShortSpan(ahead.Abs()) + " " + side +
+	return "the clock of " + term.Clean(member) + " is " + term.SpanText(ahead.Abs()) + " " + side +
 		" this one; times are the server's"
 }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -32,13 +32,13 @@ func policyText(p api.FeedPolicy) string {
 		}
 	}
 	add("window", "'"+p.Window+"'", p.Window != "")
-	add("min-age", SpanText(p.MinAge), p.MinAge != 0)
+	add("min-age", humanize.Span(max(p.MinAge, 0)), p.MinAge != 0)
 	add("only", p.Only, p.Only != "")
 	add("channel", p.Channel, p.Channel != "")
 	if p.Wariness != nil {
 		add("wariness", fmt.Sprint(*p.Wariness), true)
 	}
-	add("bake-time", SpanText(p.BakeTime), p.BakeTime != 0)
+	add("bake-time", humanize.Span(max(p.BakeTime, 0)), p.BakeTime != 0)
 	if p.RetryRolledBack {
 		text += " --retry-rolled-back"
 	}
@@ -222,18 +222,4 @@ func timePair(key string, t time.Time) string {
 		return ""
 	}
 	return "  " + key + "=" + term.Stamp(t)
-}
-
-// SpanText formats a duration in the syntax of the flags.
-func SpanText(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d <= 0:
-		return "0"
-	case d%day == 0:
-		return strconv.Itoa(int(d/day)) + "d"
-	case d%time.Hour == 0:
-		return strconv.Itoa(int(d/time.Hour)) + "h"
-	}
-	return term.LimitText(d)
 }

@@ -163,8 +163,8 @@ func memberTable(v term.View, s *api.Status, members []api.StatusMember) []strin
 	showZones := zonesMatter && hasZones(s)
 	const roleColumn = 2
 
-	// Min holds the minimum widths of the columns, and Right the indexes of the right-aligned ones: here, FOR.
-	table := term.Table{Min: []int{1, 6, 6, 7, 20, 3}, Right: map[int]bool{5: true}}
+	// The minimum widths keep the columns still while the live display changes.
+	table := term.Table{Min: []int{1, 6, 6, 7, 20, 3}}
 	heading := []string{"", "MEMBER", "ROLE", "VERSION", "STEP", "FOR", "UNTIL"}
 	if showZones {
 		heading[roleColumn] = "ZONE"
@@ -172,7 +172,6 @@ func memberTable(v term.View, s *api.Status, members []api.StatusMember) []strin
 	if wide {
 		heading = append(heading, "PROCESS", "TRY", "REASON")
 		table.Min = append(table.Min, 8)
-		table.Right[8] = true // TRY
 	}
 	table.Add(heading...)
 

@@ -106,8 +106,8 @@ func planWaves(v term.View, p *api.PlanReport) []string {
 
 // planGates describes the preconditions of each upgrade step, and the time limit for a member.
 func planGates(v term.View, p *api.PlanReport) []string {
-	minHealthy := term.LimitText(p.Limits.MinHealthy)
-	timeLimit := term.LimitText(p.Limits.Member)
+	minHealthy := humanize.Span(p.Limits.MinHealthy)
+	timeLimit := humanize.Span(p.Limits.Member)
 
 	standalone := len(p.Steps) <= 1
 	if standalone {
@@ -148,7 +148,7 @@ func clusterRules(v term.View, p *api.PlanReport) []string {
 	return planRows(v, "Rules",
 		"start a member    "+health+", "+admission,
 		"restart it        it does not lead, "+quorum+" without it",
-		"done when         restarted, new binary runs, "+done+" for "+term.LimitText(p.Limits.MinHealthy)+" or more")
+		"done when         restarted, new binary runs, "+done+" for "+humanize.Span(p.Limits.MinHealthy)+" or more")
 }
 
 // planCost returns the lines of the plan command about an upgrade's impact on clients, the rollback target, the
@@ -185,10 +185,8 @@ func planTable(v term.View, p *api.PlanReport) []string {
 	wide := v.Width >= wideScreen
 	table := term.Table{Min: []int{1, 6, 6, 6}}
 	if wide {
-		table.Right = map[int]bool{7: true}
 		table.Add("#", "MEMBER", "ADDRESS", "NOW", "THEN", "DIGEST NOW -> THEN", "BECAUSE", "LAST TIME")
 	} else {
-		table.Right = map[int]bool{5: true}
 		table.Add("#", "MEMBER", "NOW", "THEN", "BECAUSE", "LAST TIME")
 	}
 

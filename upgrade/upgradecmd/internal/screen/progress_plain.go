@@ -100,7 +100,7 @@ func (r *plainReporter) hasUnreportedLongWait(v term.View) bool {
 // heartbeatText describes what the command is still doing or waiting for, at the server's time now.
 func (r *plainReporter) heartbeatText(v term.View, now time.Time) string {
 	if r.waiting != nil {
-		sentences := []string{"still waiting, " + term.PlainSpan(now.Sub(r.waiting.Since))}
+		sentences := []string{"still waiting, " + term.SpanText(now.Sub(r.waiting.Since))}
 		sentences = append(sentences, rescueLines(v, &r.latest)...)
 		return strings.Join(sentences, ". ")
 	}
@@ -116,7 +116,7 @@ func (r *plainReporter) heartbeatText(v term.View, now time.Time) string {
 		}
 		text += ", " + term.Clean(m.ID) + " " + TurnWord(m.State)
 		if m.Since != nil {
-			text += " for " + term.PlainSpan(now.Sub(*m.Since))
+			text += " for " + term.SpanText(now.Sub(*m.Since))
 		}
 	}
 	return text
@@ -215,7 +215,7 @@ func (r *plainReporter) reportWait(v term.View, current *tracking.Waiting) {
 	case current != nil && !sameWait(previous, current):
 		r.say("waiting " + waitingPlain(v, current))
 	case current == nil && previous != nil && !isRoutine(previous): // the next event shows the end of a routine wait
-		r.say("waited " + term.PlainSpan(time.Now().Add(r.ahead).Sub(previous.Since)))
+		r.say("waited " + term.SpanText(time.Now().Add(r.ahead).Sub(previous.Since)))
 	}
 }
 

@@ -101,7 +101,7 @@ func reachedVersionText(s *api.Status, run *api.StatusRun, done []string) string
 	case replacedNothing(s):
 		return version + " was already running" + where + "; nothing was replaced"
 	case run.StartedAt != nil && run.FinishedAt != nil:
-		return version + where + " in " + term.TookText(run.FinishedAt.Sub(*run.StartedAt)) + outageSuffix(s)
+		return version + where + " in " + term.SpanText(run.FinishedAt.Sub(*run.StartedAt)) + outageSuffix(s)
 	}
 	return version + where
 }

@@ -50,10 +50,10 @@ func leadingRepeats(sizes []int) int {
 
 // leftSpan formats an estimate of the remaining time. From five minutes up, it omits the seconds.
 func leftSpan(d time.Duration) string {
-	if d < 5*time.Minute || d >= time.Hour {
-		return term.SpanText(d)
+	if d >= 5*time.Minute {
+		d = d.Round(time.Minute)
 	}
-	return term.LimitText(d.Round(time.Minute))
+	return term.SpanText(d)
 }
 
 // paceText describes how many members are upgraded at a time.
@@ -151,7 +151,7 @@ func wavesPlain(v term.View, s *api.Status) []string {
 	}
 
 	atOnce := strconv.Itoa(w.AtOnce)
-	left := term.PlainSpan(w.Left)
+	left := term.SpanText(w.Left)
 	if paceUnknown(s) {
 		atOnce = "-"
 	}

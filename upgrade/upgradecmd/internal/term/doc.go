@@ -1,7 +1,7 @@
 // Package term formats text for terminals. It detects a stream's capabilities, colors and measures lines, aligns
 // tables, and redraws a live region.
 //
-// It knows nothing about upgrades, and imports only internal/humanize from this module.
+// It knows nothing about upgrades, and imports only general helpers from this module.
 //
 // Start with Machine in terminal.go, whose Stream and Size methods provide the settings that the other files use.
 package term

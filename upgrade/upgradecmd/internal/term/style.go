@@ -1,9 +1,6 @@
 package term
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 // ANSI color sequences. Color always accompanies a symbol or word, and uses only the basic colors of the terminal's
 // theme.
@@ -17,7 +14,6 @@ const (
 // A Style describes the display capabilities of a stream.
 type Style struct {
 	colour bool
-	utf8   bool
 	Plain  bool // use words instead of symbols and bars
 }
 
@@ -33,17 +29,17 @@ func (st Style) green(s string) string  { return st.paint(SGRGreen, s) }
 func (st Style) Red(s string) string    { return st.paint(SGRRed, s) }
 func (st Style) Yellow(s string) string { return st.paint(SGRYellow, s) }
 
-// OK returns the symbol for success, or a word if the stream does not support UTF-8.
+// OK returns the symbol for success, or a word in plain mode.
 func (st Style) OK() string {
-	if st.utf8 {
+	if !st.Plain {
 		return st.green("✓")
 	}
 	return st.green("ok")
 }
 
-// Failed returns the symbol for failure, or a word if the stream does not support UTF-8.
+// Failed returns the symbol for failure, or a word in plain mode.
 func (st Style) Failed() string {
-	if st.utf8 {
+	if !st.Plain {
 		return st.Red("✗")
 	}
 	return st.Red("FAILED")
@@ -68,10 +64,6 @@ func (st Style) Sign(good bool, text string) string {
 		return text
 	case good:
 		return st.OK() + " " + text
-	case !st.utf8:
-		if rest, ok := strings.CutPrefix(text, "failed"); ok {
-			return st.Failed() + rest // avoid "FAILED failed"
-		}
 	}
 	return st.Failed() + " " + text
 }

@@ -1,52 +1,57 @@
 package term
 
 import (
-	"slices"
+	"fmt"
 	"strings"
+	"text/tabwriter"
+
+	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
 // A Table aligns rows in columns that are two spaces apart.
 type Table struct {
-	Min   []int        // minimum width of each column
-	Right map[int]bool // right-aligned columns
-	rows  [][]string
+	Min     []int // minimum width of each column
+	rows    [][]string
+	columns int
 }
 
-func (t *Table) Add(cells ...string) { t.rows = append(t.rows, cells) }
+// Add appends a row. Its cells may have colors, but no tabs or line ends.
+func (t *Table) Add(cells ...string) {
+	t.rows = append(t.rows, cells)
+	t.columns = max(t.columns, len(cells))
+}
 
 // Lines returns the aligned rows.
 func (t *Table) Lines() []string {
-	widths := t.columnWidths()
-
-	lines := make([]string, 0, len(t.rows))
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, row := range t.rows {
-		var line strings.Builder
-		for column, cell := range row {
-			if column > 0 {
-				line.WriteString("  ")
-			}
-			padding := strings.Repeat(" ", widths[column]-Width(cell))
-			if t.Right[column] {
-				line.WriteString(padding + cell)
-			} else {
-				line.WriteString(cell + padding)
+		cells := make([]string, t.columns) // a shorter row would end the alignment of the other columns
+		for i, cell := range row {
+			cells[i] = plaintext.StripEscapes(cell) // tabwriter would count them as text
+			if i < len(t.Min) {
+				cells[i] = Pad(cells[i], t.Min[i])
 			}
 		}
-		lines = append(lines, strings.TrimRight(line.String(), " "))
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
-	return lines
+	_ = w.Flush() // writing to a strings.Builder cannot fail
+
+	lines := strings.Split(text.String(), "\n")
+	for i, row := range t.rows {
+		lines[i] = withColours(lines[i], row)
+	}
+	return lines[:len(t.rows)]
 }
 
-// columnWidths returns the width of each column: that of its widest cell, but at least its minimum.
-func (t *Table) columnWidths() []int {
-	widths := slices.Clone(t.Min)
-	for _, row := range t.rows {
-		for column, cell := range row {
-			if column == len(widths) {
-				widths = append(widths, 0)
-			}
-			widths[column] = max(widths[column], Width(cell))
-		}
+// withColours puts the colors of cells back into line, which shows those cells without them. It drops the padding
+// at the end.
+func withColours(line string, cells []string) string {
+	var done strings.Builder
+	for _, cell := range cells {
+		padding, rest, _ := strings.Cut(line, plaintext.StripEscapes(cell))
+		done.WriteString(padding + cell)
+		line = rest
 	}
-	return widths
+	return strings.TrimRight(done.String(), " ")
 }

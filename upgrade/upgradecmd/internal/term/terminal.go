@@ -4,7 +4,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -73,49 +72,19 @@ type Stream struct {
 	Style Style
 }
 
-// Stream detects the capabilities of w, from whether it is a terminal and from the environment.
+// Stream describes w. It has colors if it is a terminal, unless noColour or NO_COLOR is set.
 func (m Machine) Stream(w io.Writer, noColour bool) Stream {
 	_, _, tty := m.Terminal(w)
-	return Stream{Writer: w, TTY: tty, Style: Style{
-		colour: !noColour && m.colour(tty),
-		utf8:   m.utf8(),
-	}}
+	colour := tty && !m.dumb() && !noColour && m.Getenv("NO_COLOR") == ""
+	return Stream{Writer: w, TTY: tty, Style: Style{colour: colour}}
 }
 
-// colour reports whether to use color on a stream, given the environment and whether the stream is a terminal.
-func (m Machine) colour(tty bool) bool {
-	switch {
-	case m.Getenv("NO_COLOR") != "":
-		return false
-	case Enabled(m.Getenv("CLICOLOR_FORCE")), Enabled(m.Getenv("FORCE_COLOR")):
-		return true
-	}
-	return tty && m.Getenv("CLICOLOR") != "0" && m.supportsEscapes()
-}
-
-// supportsEscapes reports whether TERM describes a terminal that interprets escape sequences.
-func (m Machine) supportsEscapes() bool {
-	name := m.Getenv("TERM")
-	if name == "" {
-		return runtime.GOOS == "windows" // its consoles do not set TERM
-	}
-	return name != "dumb"
-}
-
-// utf8 reports whether the locale supports UTF-8. As usual, the first locale variable that is set decides.
-func (m Machine) utf8() bool {
-	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
-		if v := m.Getenv(name); v != "" {
-			v = strings.ToLower(v)
-			return strings.Contains(v, "utf-8") || strings.Contains(v, "utf8")
-		}
-	}
-	return m.Getenv("WT_SESSION") != ""
-}
+// dumb reports whether the terminal interprets no escape sequences.
+func (m Machine) dumb() bool { return m.Getenv("TERM") == "dumb" }
 
 // Live reports whether w supports a redrawn display, and the user has not disabled it with ACCESSIBLE.
 func (m Machine) Live(w Stream) bool {
-	return w.TTY && m.supportsEscapes() && !Enabled(m.Getenv("ACCESSIBLE"))
+	return w.TTY && !m.dumb() && !Enabled(m.Getenv("ACCESSIBLE"))
 }
 
 // Enabled reports whether the value of a boolean environment variable means true.

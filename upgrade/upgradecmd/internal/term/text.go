@@ -88,49 +88,8 @@ func spellBytes(s string) string {
 	return s
 }
 
-// SpanText formats a duration for people: 9s, 1m 12s, 2h 05m.
-func SpanText(d time.Duration) string {
-	d = max(d, 0).Round(time.Second)
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", d/time.Second)
-	case d < time.Hour:
-		return fmt.Sprintf("%dm %02ds", d/time.Minute, d%time.Minute/time.Second)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%dh %02dm", d/time.Hour, d%time.Hour/time.Minute)
-	}
-	return fmt.Sprintf("%dd %02dh", d/(24*time.Hour), d%(24*time.Hour)/time.Hour)
-}
-
-// TookText formats an elapsed time: under 1s, 9s.
-func TookText(d time.Duration) string {
-	if d < time.Second {
-		return "under 1s"
-	}
-	return SpanText(d)
-}
-
-// ShortSpan formats a duration, with one decimal below ten seconds: 2.1s.
-func ShortSpan(d time.Duration) string {
-	if d < 10*time.Second {
-		return fmt.Sprintf("%.1fs", max(d, 0).Seconds())
-	}
-	return SpanText(d)
-}
-
-// LimitText formats a time limit as it would be configured: 60m, 3h, 10s.
-func LimitText(d time.Duration) string {
-	switch {
-	case d >= 2*time.Hour && d%time.Hour == 0:
-		return fmt.Sprintf("%dh", d/time.Hour)
-	case d >= time.Minute && d%time.Minute == 0:
-		return fmt.Sprintf("%dm", d/time.Minute)
-	}
-	return d.Round(100 * time.Millisecond).String()
-}
-
-// PlainSpan formats a duration without spaces, for machine-readable output.
-func PlainSpan(d time.Duration) string { return max(d, 0).Round(time.Second).String() }
+// SpanText formats an elapsed or remaining time, in whole seconds: 9s, 1m12s.
+func SpanText(d time.Duration) string { return humanize.Span(max(d, 0).Round(time.Second)) }
 
 // Stamp formats t in UTC as RFC 3339, for machine-readable output.
 func Stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05Z") }

@@ -24,20 +24,10 @@ func TestTexts(t *testing.T) {
 		{SizeOf(12, 900), "12 of 900 bytes"},
 		{SpanText(-time.Second), "0s"},
 		{SpanText(59*time.Second + 400*time.Millisecond), "59s"},
-		{SpanText(59*time.Second + 600*time.Millisecond), "1m 00s"},
-		{SpanText(242 * time.Second), "4m 02s"},
-		{SpanText(61 * time.Minute), "1h 01m"},
-		{SpanText(49 * time.Hour), "2d 01h"},
-		{TookText(0), "under 1s"},
-		{TookText(999 * time.Millisecond), "under 1s"},
-		{TookText(1400 * time.Millisecond), "1s"},
-		{TookText(72 * time.Second), "1m 12s"},
-		{ShortSpan(2140 * time.Millisecond), "2.1s"},
-		{ShortSpan(12 * time.Second), "12s"},
-		{LimitText(time.Hour), "60m"},
-		{LimitText(3 * time.Hour), "3h"},
-		{LimitText(10 * time.Second), "10s"},
-		{LimitText(90 * time.Second), "1m30s"},
+		{SpanText(59*time.Second + 600*time.Millisecond), "1m"},
+		{SpanText(242 * time.Second), "4m2s"},
+		{SpanText(61 * time.Minute), "1h1m"},
+		{SpanText(49 * time.Hour), "49h"},
 		{ShortRun("01JD7Q8Y7K3F"), "7K3F"},
 		{ShortRun("6H2A"), "6H2A"},
 		{ShortDigest("sha256:73cb38aaaaaaaa9ac0", 6, 4), "73cb38..9ac0"},
@@ -110,5 +100,23 @@ func TestRegion(t *testing.T) {
 	s.Write([]byte(r.Clear(8)))
 	if got := s.Text(); got != "stays\n" {
 		t.Errorf("after the end:\n%s", got)
+	}
+}
+
+// Neither colors nor short rows disturb the alignment of a table.
+func TestTableWithColours(t *testing.T) {
+	red := Style{colour: true}.Red
+	table := Table{Min: []int{2}}
+	table.Add("", "MEMBER", "STATE", "REASON")
+	table.Add("", "m2")
+	table.Add(red("✗"), "m1", red("m1 failed"), "")
+
+	want := []string{
+		"    MEMBER  STATE      REASON",
+		"    m2",
+		red("✗") + "   m1      " + red("m1 failed"),
+	}
+	if diff := cmp.Diff(want, table.Lines()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
