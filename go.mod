@@ -23,6 +23,8 @@ require (
 	golang.org/x/text v0.39.0
 )
 
+require github.com/moby/sys/mountinfo v0.7.2
+
 require (
 	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect

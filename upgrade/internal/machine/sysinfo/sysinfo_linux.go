@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -98,27 +99,26 @@ func MountOf(path string) (Mount, error) {
 
 	// mountinfo adds the details. They are optional, because statfs has supplied the essential fields.
 	if line, ok := mountLineOf(path); ok {
-		mount.Point = line.point
-		mount.Type = line.typ
+		mount.Point = line.Mountpoint
+		mount.Type = line.FSType
 
 		// If the mount is read-only, the options of the file system show whether that is read-only too.
-		mount.FSReadOnly = mount.ReadOnly && slices.Contains(line.super, "ro")
+		mount.FSReadOnly = mount.ReadOnly && slices.Contains(strings.Split(line.VFSOptions, ","), "ro")
 	}
 	return mount, nil
 }
 
 // mountLineOf returns the line of /proc/self/mountinfo for the mount that contains path, if there is one.
-func mountLineOf(path string) (mountLine, bool) {
-	text, err := os.ReadFile("/proc/self/mountinfo")
+func mountLineOf(path string) (*mountinfo.Info, bool) {
+	mounts, err := mountinfo.GetMounts(nil)
 	if err != nil {
-		return mountLine{}, false
+		return nil, false
 	}
-	mounts := parseMounts(text)
 
 	var stat unix.Statx_t
 	err = unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &stat)
 	if err == nil && stat.Mask&unix.STATX_MNT_ID != 0 {
-		return mountAt(mounts, stat.Mnt_id, path)
+		return mountAt(mounts, int(stat.Mnt_id), path)
 	}
 
 	// Before Linux 5.8, only the path shows the mount.

@@ -5,59 +5,40 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
+	"github.com/moby/sys/mountinfo"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-const mountinfo = `22 27 0:21 / /proc rw,relatime - proc proc rw
-27 1 254:0 / / rw,relatime - ext4 /dev/vda rw,discard
-40 27 254:1 / /opt rw,relatime shared:5 master:2 - ext4 /dev/vdb rw
-41 27 254:1 /x /opt/my\040server ro,noexec - ext4 /dev/vdb ro,errors=remount-ro
-42 27 0:30 / /opt rw - tmpfs none rw
-44 42 0:32 / /opt/new rw - tmpfs none rw
-45 44 0:33 / /opt/new rw - tmpfs none rw
-broken line
-43 27 0:31 / /optional rw - xfs
-`
-
-func TestParseMounts(t *testing.T) {
-	all := parseMounts([]byte(mountinfo))
-	if len(all) != 7 {
-		t.Fatalf("%d mounts: %+v", len(all), all)
-	}
-	want := mountLine{id: 41, parent: 27, point: "/opt/my server", typ: "ext4",
-		options: []string{"ro", "noexec"}, super: []string{"ro", "errors=remount-ro"}}
-	if diff := cmp.Diff(want, all[3], cmp.AllowUnexported(mountLine{})); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
+func TestMountAt(t *testing.T) {
+	all := []*mountinfo.Info{
+		{ID: 22, Parent: 27, Mountpoint: "/proc"},
+		{ID: 27, Parent: 1, Mountpoint: "/"},
+		{ID: 40, Parent: 27, Mountpoint: "/opt"},
+		{ID: 41, Parent: 27, Mountpoint: "/opt/my server"},
+		{ID: 42, Parent: 27, Mountpoint: "/opt"},
+		{ID: 44, Parent: 42, Mountpoint: "/opt/new"},
+		{ID: 45, Parent: 44, Mountpoint: "/opt/new"},
 	}
 	for _, test := range []struct {
-		id   uint64
+		id   int
 		path string
-		want uint64
+		want int
 	}{
 		{0, "/usr/bin/x", 27},
-		{0, "/optional/x", 27},          // the line of /optional is not complete
+		{0, "/optional/x", 27},          // not below /opt
 		{0, "/opt/provd", 42},           // the last one hides the others
 		{0, "/opt/my server/provd", 42}, // also those below it
 		{0, "/opt/new/provd", 45},
 		{0, "/opt/newer", 42},
 		{40, "/opt/provd", 40}, // an explicit mount ID takes precedence
 	} {
-		if got, ok := mountAt(all, test.id, test.path); !ok || got.id != test.want {
+		if got, ok := mountAt(all, test.id, test.path); !ok || got.ID != test.want {
 			t.Errorf("%d %s: %+v, want %d", test.id, test.path, got, test.want)
 		}
 	}
 	if got, ok := mountAt(all, 99, "/"); ok {
 		t.Errorf("an unknown id is %+v", got)
-	}
-}
-
-func TestUnescapeMountinfo(t *testing.T) {
-	for in, want := range map[string]string{`a\040b`: "a b", `\134`: `\`, `\1`: `\1`, `a\999`: `a\999`, "": ""} {
-		if got := unescapeMountinfo(in); got != want {
-			t.Errorf("%q: %q, want %q", in, got, want)
-		}
 	}
 }
 
