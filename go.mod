@@ -11,6 +11,7 @@ require (
 	github.com/hashicorp/raft v1.7.2
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0 // v2.3.1 does not build with raft v1.8.0
 	github.com/kballard/go-shellquote v0.0.0-20180428030007-95032a82bc51
+	github.com/moby/sys/mountinfo v0.7.2
 	github.com/prometheus/client_golang v1.11.1
 	github.com/spf13/afero v1.2.2
 	github.com/spf13/cobra v1.9.1
@@ -22,8 +23,6 @@ require (
 	golang.org/x/term v0.43.0
 	golang.org/x/text v0.39.0
 )
-
-require github.com/moby/sys/mountinfo v0.7.2
 
 require (
 	github.com/armon/go-metrics v0.4.1 // indirect

@@ -30,7 +30,7 @@ func TestWrongSettings(t *testing.T) {
 		{args: []string{"--endpoint", "https://m1:1,m2:1"}, want: "write https://m2:1"},
 		{args: []string{"--endpoint", "ftp://m1:1"}, want: "such as https://127.0.0.1:8092"},
 		{env: map[string]string{"LEADERLAST_ENDPOINTS": "m1:1 m2:1"}, want: "write https://m1:1"},
-		{args: []string{"--timeout", "5"}, want: "the timeout 5 has no unit: write 5s or 5m"},
+		{args: []string{"--timeout", "5"}, want: "--timeout 5 has no unit: write 5s or 5m"},
 		{args: []string{"--timeout", "5 min"}, want: "is not a duration such as 90s, 10m or 2h"},
 		{env: map[string]string{"LEADERLAST_TIMEOUT": "5"}, want: "the timeout 5 has no unit: write 5s or 5m"},
 	} {
@@ -101,5 +101,11 @@ func TestConnectionErrorsAreExplained(t *testing.T) {
 		if !strings.Contains(text, "the connection was refused") || !strings.Contains(text, "do check the address") {
 			t.Errorf("%v: %s", args, r.text())
 		}
+	}
+}
+
+func TestTimeoutInDays(t *testing.T) {
+	if r := run(t, setup{script: "cluster", args: upgradeWords("status --timeout 2d")}); r.code != CodeOK {
+		t.Error(r.text())
 	}
 }

@@ -2,6 +2,7 @@ package upgradecmd
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"time"
 
@@ -28,6 +29,21 @@ type options struct {
 	noColour  bool
 }
 
+// A spanValue is the value of a duration flag that also accepts days, as in 2d.
+type spanValue time.Duration
+
+func (v *spanValue) Type() string   { return "duration" }
+func (v *spanValue) String() string { return humanize.Span(time.Duration(*v)) }
+
+func (v *spanValue) Set(text string) error {
+	span, ok := humanize.ParseSpan(text)
+	if !ok {
+		return errors.New(durationFault(text))
+	}
+	*v = spanValue(span)
+	return nil
+}
+
 // addServerFlags adds the flags that select the server and the credentials.
 func (t *tree) addServerFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
@@ -42,7 +58,7 @@ func (t *tree) addFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.StringP("output", "o", "text", "output format: text or json ("+t.variable("OUTPUT")+")")
 	f.String("progress", modeAuto, "progress display: auto, tty, plain or none ("+t.variable("PROGRESS")+")")
-	f.String("timeout", "", "stop waiting after this `duration`; the upgrade continues ("+t.variable("TIMEOUT")+")")
+	f.Var(new(spanValue), "timeout", "stop waiting after this long; the upgrade continues ("+t.variable("TIMEOUT")+")")
 	f.Bool("yes", false, "skip confirmation prompts ("+t.variable("YES")+")")
 	f.Bool("no-color", false, "disable colors (NO_COLOR)")
 	_ = cmd.RegisterFlagCompletionFunc("output", cli.Fixed("text", "json"))
@@ -101,11 +117,10 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 	}
 	o.json = output == "json"
 
-	if timeout := t.setting(cmd, "timeout", "TIMEOUT"); timeout != "" {
-		var ok bool
-		if o.timeout, ok = humanize.ParseSpan(timeout); !ok {
-			return o, usagef("the timeout %s", durationFault(timeout))
-		}
+	timeout := t.setting(cmd, "timeout", "TIMEOUT")
+	var ok bool
+	if o.timeout, ok = humanize.ParseSpan(timeout); !ok {
+		return o, usagef("the timeout %s", durationFault(timeout))
 	}
 
 	var err error

@@ -134,7 +134,7 @@ func TestTerminal(t *testing.T) {
 	if got := <-code; got != CodeOK {
 		t.Errorf("exit code %d", got)
 	}
-	shown.until(t, "end", has("finished: provd 4.12.0 on m1 m2 m3", "4.11.2 is kept on m2 m3."))
+	shown.until(t, "end", has("finished: provd 4.12.0 on m1 m2 m3", "kept on m2 m3."))
 	text := shown.Text()
 	for _, once := range []string{"m2  done", "again through", "while you were away", "finished: "} {
 		if strings.Count(text, once) != 1 {

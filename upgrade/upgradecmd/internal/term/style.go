@@ -29,21 +29,11 @@ func (st Style) green(s string) string  { return st.paint(SGRGreen, s) }
 func (st Style) Red(s string) string    { return st.paint(SGRRed, s) }
 func (st Style) Yellow(s string) string { return st.paint(SGRYellow, s) }
 
-// OK returns the symbol for success, or a word in plain mode.
-func (st Style) OK() string {
-	if !st.Plain {
-		return st.green("✓")
-	}
-	return st.green("ok")
-}
+// OK returns the symbol for success.
+func (st Style) OK() string { return st.green("✓") }
 
-// Failed returns the symbol for failure, or a word in plain mode.
-func (st Style) Failed() string {
-	if !st.Plain {
-		return st.Red("✗")
-	}
-	return st.Red("FAILED")
-}
+// Failed returns the symbol for failure.
+func (st Style) Failed() string { return st.Red("✗") }
 
 // Step formats a completed step: the success symbol, the label word, and text.
 func (st Style) Step(word, text string) string {
