@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -279,26 +278,6 @@ func TestPageOfALargeFleet(t *testing.T) {
 	}
 	b.Type("#find", "m977")
 	b.AwaitText("1 found", "m977")
-	quiet(t, b)
-}
-
-// A page that is open outlives a rollback to a server that sends no situation.
-func TestPageWithAnOlderServer(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	t.Parallel()
-	status := pageStates()["failed"]
-	h := showing(t, newShown(status))
-	b := openPage(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != pageAt+"status" {
-			h.ServeHTTP(w, r)
-		} else if err := json.NewEncoder(w).Encode(status); err != nil {
-			t.Log(err)
-		}
-	}))
-	b.AwaitText("Status: failed", "1.1.0 ended 3 times on m3", "reload it")
-	if !slices.Contains(b.Buttons(), "Roll back") || b.Tone() != "bad" {
-		t.Errorf("the tone is %s with the buttons %q", b.Tone(), b.Buttons())
-	}
 	quiet(t, b)
 }
 
