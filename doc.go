@@ -26,8 +26,7 @@
 //
 // # Package index
 //
-// DESIGN.md explains the architecture, docs/reference/glossary.md the terms, and each package's doc.go its rules. In
-// comments, "older library versions" are earlier releases of this library; CHANGELOG.md lists them.
+// DESIGN.md explains the architecture, docs/reference/glossary.md the terms, and each package's doc.go its rules.
 //
 // Packages for applications and operators:
 //

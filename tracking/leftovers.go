@@ -12,7 +12,7 @@ func (r *Run) dropLeftovers() {
 	if r.Fetch.Of != r.ID {
 		r.Fetch = Fetch{}
 	}
-	if r.Back.Of != r.ID {
+	if r.Back.Of != r.ID || r.Status == None { // such a binary has also removed runs without starting their rollback
 		r.Back = Back{}
 	}
 	if r.Fleet.Terms.Of != r.Fleet.SetBy {

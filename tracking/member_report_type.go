@@ -176,7 +176,7 @@ type Checked struct {
 	// Version is the version of the binary to install, if it differs from that of the archive.
 	Version string `json:"version,omitempty"`
 
-	// Waves is set if both the running binary and the one to install support upgrading several members at once.
+	// Waves is always set, for library version 0.7.0.
 	Waves bool `json:"waves,omitempty"`
 
 	// Traffic is set if the member has client traffic by which canary analysis can judge its new binary.

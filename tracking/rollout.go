@@ -55,13 +55,13 @@ type Wave struct {
 	Extra Extra `json:"-"`
 }
 
-// Fetch lists the members that may download a release that was staged with [Rollout.FetchByWave]. A binary that does
-// not know this value preserves it, so members obey it only while Of and Takeover match the run.
+// Fetch lists the members that may download a release that was staged with [Rollout.FetchByWave]. It applies only
+// while Of matches the run.
 type Fetch struct {
 	// Of is the ID of the run that the list belongs to.
 	Of string `json:"of"`
 
-	// Takeover is the [Run.Takeover] of the leader that maintains the list.
+	// Takeover repeats [Run.Takeover] for library version 0.7.0.
 	Takeover uint64 `json:"takeover"`
 
 	// Members holds the IDs of the members that may download now.

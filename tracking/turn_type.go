@@ -101,16 +101,14 @@ type Turn struct {
 	// probation until canary analysis has enough evidence.
 	Canary bool `json:"canary,omitempty"`
 
-	// Yields is set if the leader honors [Report.Busy], so that a busy member may give up this turn and get another
-	// later.
+	// Yields is always set, for library version 0.7.0.
 	Yields bool `json:"yields,omitempty"`
 
 	// Verdict is VerdictFailed if canary analysis has caused the rollback that failed this turn.
 	Verdict string `json:"verdict,omitempty"`
 
 	// LeaderTrial makes the last voter keep its old binary until another member has proven that the new binary works as
-	// the leader. It applies only while it equals [Run.Takeover], so the wait ends under a leader that does not know
-	// this field.
+	// the leader. Any value but 0 means that.
 	LeaderTrial uint64 `json:"leader_trial,omitempty"`
 
 	// Returns counts how often leadership has come back to this member during that wait.

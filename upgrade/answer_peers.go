@@ -12,10 +12,10 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -102,7 +102,7 @@ func (o *Orchestrator) localReport() PeerReport {
 		Revoked:         o.trust.Revoked(),
 		Reads:           []int{tracking.Format},
 		Writes:          tracking.Format,
-		Features:        features.OfMembers(),
+		Features:        compat.MemberFeatures(),
 		Floor:           journal.Floor,
 		Bake:            o.bake.Status(),
 		Feed:            o.feed.Report(),

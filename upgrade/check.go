@@ -20,9 +20,8 @@ import (
 // Check tests the prerequisites of an upgrade on every member and for the cluster as a whole. It uses the archive that
 // opt.Head describes, or else the staged archive. Failed checks are listed in the report and are not an error.
 //
-// Each member checks its own machine. A member with an older library version does so only when the upgrade starts,
-// before any member is changed, and the report notes that. If the members are to fetch the release wave by wave, only
-// this member and the cluster are checked. Concurrent calls with the same options share one result.
+// Each member checks its own machine. If the members are to fetch the release wave by wave, only this member and the
+// cluster are checked. Concurrent calls with the same options share one result.
 //
 // With opt.Installed, Check tests what [Orchestrator.Restart] needs to start the installed files instead.
 func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport, error) {
@@ -99,6 +98,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if view.Fleet {
 		checks = append(checks, view.MembersServing())
 	}
+	checks = append(checks, view.CheckLibraries()...)
 	checks = append(checks, view.CheckAlarms(alarms)...)
 	checks = o.applyCheckOptions(checks, &view, opt)
 

@@ -17,16 +17,9 @@ import (
 // record.ErrRetry if the recorded run has changed during the checks.
 func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
 	request decide.Launch) (tracking.Checked, error) {
-	if request.PauseAfter > 0 {
-		// A leader with an older library version would ignore this option.
-		if err := o.peers.RequirePauseAfter(ctx, v.Without(request.Forget)); err != nil {
-			return tracking.Checked{}, err
-		}
-	}
-
 	checked, err := o.runChecks(ctx, v, run, release, request)
-	if err == nil { // the checks have passed, and the member IDs must still fit in the stored plan
-		return checked, v.Plannable(checked)
+	if err == nil {
+		return checked, nil
 	}
 
 	// The checks may have failed because the archive was removed meanwhile.

@@ -157,10 +157,11 @@ func refusalWithoutExcluded(v decide.View, excluded []string) *Refusal {
 		return nil
 	}
 
-	// Another check reports unhealthy members.
+	// Another check reports unhealthy members. One that is excluded only for its library version stays up.
 	v.Members = slices.Clone(v.Members)
 	for i, m := range v.Members {
-		v.Members[i].Healthy = !slices.Contains(excluded, string(m.ID))
+		id := string(m.ID)
+		v.Members[i].Healthy = !slices.Contains(excluded, id) || (m.Healthy && v.LibraryTooOld(id))
 	}
 
 	var refusal *Refusal

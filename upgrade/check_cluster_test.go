@@ -178,7 +178,8 @@ func TestClusterPlan(t *testing.T) {
 					t.Errorf("got  %s\nwant %s", got, c.steps)
 				}
 				// The last entries describe the leader's trial, and the lengths of any trial and of the canary's.
-				if got := strings.Join(plan.Cost[:len(plan.Cost)-3], " | "); got != c.cost {
+				trials := slices.IndexFunc(plan.Cost, func(entry string) bool { return strings.Contains(entry, "trial") })
+				if got := strings.Join(plan.Cost[:trials], " | "); got != c.cost {
 					t.Errorf("got  %s\nwant %s", got, c.cost)
 				}
 				if plan.WayBack != "1.0.0 is kept next to the binary on every member" {

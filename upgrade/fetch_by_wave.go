@@ -32,7 +32,7 @@ func fetchesByWave(v *decide.View, opt CheckOptions) bool {
 	if opt.Head == nil {
 		return v.FetchesByWave()
 	}
-	return opt.Rollout.FetchByWave && v.CannotFetchByWave() == ""
+	return opt.Rollout.FetchByWave && v.Fleet
 }
 
 // fetchNote returns the sentence in a plan that explains the effect of Rollout.FetchByWave for the release of opt.
@@ -41,8 +41,8 @@ func fetchNote(v *decide.View, opt CheckOptions) string {
 		return "members fetch and check the release in the order of their waves; if it calls NoWayBack, " +
 			"first stage it without --fetch-by-wave, or members are out of service until their download ends"
 	}
-	if why := v.CannotFetchByWave(); why != "" {
-		return "every member fetches the release before the start: " + why
+	if !v.Fleet {
+		return "every member fetches the release before the start: only a fleet can fetch by wave"
 	}
 	return "every member fetches the release before the start: it was staged without --fetch-by-wave"
 }

@@ -52,8 +52,7 @@ func (o *Orchestrator) attemptExclude(ctx context.Context, v decide.View, opt Re
 		return &failed, nil
 	}
 
-	// The run lists the excluded members only for display. Leaders of every library version obey the stored plan, so
-	// update both.
+	// The run lists the excluded members only for display. Leaders obey the stored plan, so update both.
 	next := v.ExcludeMembers(ids, allowOutage, opt.By)
 	err := o.record.ExcludeInPlan(ctx, v.Run.ID, ids, allowOutage)
 	return &next, err

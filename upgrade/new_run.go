@@ -27,7 +27,7 @@ func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release arc
 	// An upgrade fetches its archive by wave if it was staged that way.
 	defaults.FetchByWave = v.FetchesByWave() && run.Kind != tracking.KindRollback
 	if defaults.FetchByWave {
-		run.Fetch = tracking.Fetch{Of: run.ID, Takeover: v.Run.Fetch.Takeover}
+		run.Fetch = tracking.Fetch{Of: run.ID}
 	}
 
 	plan := o.plan(v, release.Release(), rollout.Resolve(request.Rollout, defaults))

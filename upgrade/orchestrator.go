@@ -105,7 +105,6 @@ func New(c Config) (*Orchestrator, error) {
 	}
 
 	// Wrap the restart method and the backend. asOld tracks this process in its role as the old process of a hand-over.
-	c.Restart = withProbes(c.Restart, &started.Probes)
 	asOld := c.prepareHandOver(started)
 	fleetMember, fleetRecord := c.wireFleet(asOld)
 	if c.Restart.Overlaps {

@@ -11,11 +11,11 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -52,11 +52,11 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	p.describeRelease()
 	p.noTransfer = errors.Is(o.probeLeadershipTransfer(ctx, &view), errors.ErrUnsupported)
 	p.listSteps()
-	p.report.Waves = o.planWaves(ctx, view, rules, opt, p.report, p.pending)
-	p.describeRestarts(ctx)
+	p.report.Waves = planWaves(view, rules, opt, p.pending)
+	p.describeRestarts()
 	p.report.Data = o.data.Describe(ctx, &p.report)
 	p.describeAnalysis(ctx)
-	p.describeOlderLibraries(ctx)
+	compat.Plan(&p.report)
 
 	for _, check := range checked.Checks {
 		if check.Result == Fail {
@@ -166,7 +166,7 @@ func changesNoBinary(step *PlanStep) bool {
 
 // describeRestarts sets the report's Cost, which says how the restarts affect clients. It also completes WayBack, which
 // so far says that the previous binary is kept.
-func (p *planner) describeRestarts(ctx context.Context) {
+func (p *planner) describeRestarts() {
 	report := &p.report
 	atOnce := 1
 	if report.Waves != nil {
@@ -186,27 +186,25 @@ func (p *planner) describeRestarts(ctx context.Context) {
 		report.Cost = p.view.ClientImpact(p.pending, atOnce, p.o.c.Restart.Name, p.noTransfer)
 		report.WayBack += " on every member"
 		if !p.view.Fleet {
-			report.Cost = append(report.Cost, p.describeClusterTrials(ctx)...)
+			report.Cost = append(report.Cost, p.describeClusterTrials()...)
 		}
 	}
 }
 
 // describeClusterTrials returns the sentences about the trials that only a cluster has, such as that of its new leader.
-func (p *planner) describeClusterTrials(ctx context.Context) []string {
+func (p *planner) describeClusterTrials() []string {
 	integrity := p.o.integrity
 	self, _ := p.view.MemberOf(p.o.self)
 	hasReplica := self.Replicated || integrity.SeesRaft()
 
 	trials := decide.LeaderPlan{
-		Snapshots:       integrity.SeesRaft(),
-		NoChecksum:      hasReplica && !integrity.Checksums(),
-		EarlierSnapshot: p.releaseLacks(ctx, features.Snapshot),
-		To:              cmp.Or(p.report.To, "the release"),
-		Fixed:           p.noTransfer,
-		NoRollback:      p.o.c.StartLimit < 0,
-		Rules:           p.rules,
-		Skip:            p.o.checker.Skipped(p.view, p.opt),
-		Earlier:         p.releaseLacks(ctx, features.Watch),
+		Snapshots:  integrity.SeesRaft(),
+		NoChecksum: hasReplica && !integrity.Checksums(),
+		To:         cmp.Or(p.report.To, "the release"),
+		Fixed:      p.noTransfer,
+		NoRollback: p.o.c.StartLimit < 0,
+		Rules:      p.rules,
+		Skip:       p.o.checker.Skipped(p.view, p.opt),
 	}
 	return trials.Describe(p.view)
 }
@@ -237,13 +235,8 @@ func (p *planner) describeAnalysis(ctx context.Context) {
 			Vouched:    o.checker.Vouches(),
 			Unchecked:  o.data.LacksHook(ctx),
 		}
-		p.report.Bake = observation.Describe(p.view)
+		p.report.Bake = []string{observation.Describe()}
 	}
-}
-
-// releaseLacks reports whether the new binary is known to lack a feature. That is known only once it is staged.
-func (p *planner) releaseLacks(ctx context.Context, feature string) bool {
-	return p.opt.Head == nil && p.o.checker.StagedLacks(ctx, &p.view.Run, feature)
 }
 
 // targetDigest returns the digest of the binary in c.Archive that the member with report r would install, or "" if it

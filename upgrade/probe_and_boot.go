@@ -8,12 +8,12 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/integrity"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/watchdog"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
@@ -62,7 +62,7 @@ func ProbeWith(id Identity, newReplacer func(Program) Replacer) {
 	}
 
 	watchdog.Run(restoreWith(newReplacer))
-	guard.AnswerProbe(guard.Identity(id), nil, features.OfBinaries()...)
+	guard.AnswerProbe(guard.Identity(id), nil, compat.BinaryFeatures()...)
 	prepareDatabasesAtProbe(id, newReplacer)
 	guard.Begin(guard.Identity(id), restoreWith(newReplacer))
 }

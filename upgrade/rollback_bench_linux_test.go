@@ -91,6 +91,7 @@ func (s *served) place(b *testing.B, v string, spent bool) {
 		g := &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: time.Hour, MinHealthy: time.Second}
 		err = journal.Journal{
 			OldFile: s.stamp(b, "1.0.0"), NewFile: s.stamp(b, "1.1.0"), Phase: journal.PhaseRunning, Run: "R", Attempt: 1, Old: s.old, New: s.bad, OldVersion: "1.0.0", NewVersion: "1.1.0", Starts: 3, Guard: g,
+			Observers: []journal.Observer{{Version: "1.0.0"}},
 		}.Save(p.inner())
 	}
 	if err == nil {

@@ -22,6 +22,8 @@ func (l *launcher) chooseRollbackMembers(ctx context.Context, v decide.View,
 		l.o.progress.CountStalled(ctx, &v, unseen)
 	}
 
+	request.Forget = v.WithOlderLibraries(request.Forget)
+
 	// Leave out the member whose absence a drain has reserved.
 	v, request, blockedByDrain := v.LeaveOutHolder(request)
 	if blockedByDrain != nil {
@@ -54,19 +56,15 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	request decide.Launch) (tracking.Checked, error) {
 	// Check this member and the others concurrently.
 	var refusals []*Refusal
-	var othersErr error
 	var others sync.WaitGroup
-	others.Go(func() { refusals, othersErr = o.peers.CheckRollback(ctx, v, r.Archive.Version, request) })
+	others.Go(func() { refusals = o.peers.CheckRollback(ctx, v, r.Archive.Version, request) })
 	own, ownRefusal := o.checker.ForRollback(ctx, &v, &r, request.Skip)
 	others.Wait()
 
 	if ownRefusal != nil {
 		refusals = slices.Insert(refusals, 0, ownRefusal)
 	}
-	if err := v.CheckRollbackExclusions(refusals, request.Forget); err != nil {
-		return own, err
-	}
-	return own, othersErr
+	return own, v.CheckRollbackExclusions(refusals, request.Forget)
 }
 
 // requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is

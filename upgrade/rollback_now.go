@@ -93,7 +93,7 @@ func (o *Orchestrator) queueRollback(ctx context.Context, v *decide.View, id str
 	allowOutage := opt.AllowOutage || upgrade.Rules.AllowOutage
 	request := decide.Launch{
 		StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: allowOutage},
-		Forget:       decide.Union(upgrade.Forgotten, opt.Forget),
+		Forget:       v.WithOlderLibraries(decide.Union(upgrade.Forgotten, opt.Forget)),
 	}
 	plan := o.plan(v, archive.Release{}, rollout.Resolve(opt.Rollout, upgrade.Rules.Rollout))
 	request.ApplyTo(&plan)
@@ -112,7 +112,7 @@ func (o *Orchestrator) queueRollback(ctx context.Context, v *decide.View, id str
 	if err := requireTarget(opt.To, next.Back.To); err != nil {
 		return nil, err
 	}
-	if err := o.peers.CheckRollbackNow(ctx, v, next.Back, opt.Forget); err != nil {
+	if err := v.CheckQueuedRollback(next.Back.To, opt.Forget); err != nil {
 		return nil, err
 	}
 

@@ -261,31 +261,6 @@ func TestRollbackNowRefused(t *testing.T) {
 	})
 }
 
-// Binaries of the first library release do not know a pending rollback, but preserve it as leaders and as followers.
-func TestRollbackNowWithOlderLibrary(t *testing.T) {
-	for name, ids := range map[string][]string{"leader": {"m1"}, "all": {"m1", "m2", "m3"}} {
-		InBubble(t, name, func(t *testing.T) {
-			f := NewCluster(t, "m1", "m2", "m3")
-			for _, id := range ids {
-				m := f.Machines[id]
-				simulateOlderLibrary(m, "1.0.0")
-				edit := m.Edit
-				m.Edit = func(c *Config) {
-					edit(c)
-					if c.Started.Identity.Version == "1.0.0" {
-						c.Tracking = unaware{c.Tracking}
-					}
-				}
-				f.At(id).Kill(ErrKilled)
-				f.Rest()
-			}
-			f.Sim.Lead("m1")
-			run := upgradeAndRollBack(f, "m2", InState("m3", tracking.Claimed), func(*Proc) {})
-			awaitRollback(f, run, "1.0.0")
-		})
-	}
-}
-
 // unaware is the record as seen by binaries that do not know the field for a pending rollback.
 type unaware struct{ tracking.Store }
 

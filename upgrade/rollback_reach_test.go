@@ -254,10 +254,10 @@ func TestRollbackNowExcludesMemberWithoutPrevious(t *testing.T) {
 	})
 }
 
-// earlierWire is a transport on which members ignore the rollback check, as older library versions do.
-type earlierWire struct{ http.RoundTripper }
+// uncheckedWire is a transport on which members give no verdict on a rollback.
+type uncheckedWire struct{ http.RoundTripper }
 
-func (w earlierWire) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w uncheckedWire) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	query := r.URL.Query()
 	query.Del("rollback")
@@ -266,11 +266,11 @@ func (w earlierWire) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // Members that cannot be asked are judged by their reports, and by what they find in the run.
-func TestRollbackAmongEarlierMembers(t *testing.T) {
+func TestRollbackAmongUncheckedMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tooNew atomic.Bool
 		f := NewClusterWith(t, func(c *Config) {
-			c.PeerClient.Transport = earlierWire{c.PeerClient.Transport}
+			c.PeerClient.Transport = uncheckedWire{c.PeerClient.Transport}
 			c.Readable = func(context.Context, string) error {
 				if tooNew.Load() && c.Cluster.Self() == "m2" {
 					return errors.New("too new")
@@ -291,10 +291,6 @@ func TestRollbackAmongEarlierMembers(t *testing.T) {
 			t.Fatal(r.FinalState)
 		}
 		both := []string{"m2", "m3"}
-		_, err = f.At("m3").Retry(t.Context(), RetryOptions{Forget: both})
-		if no := RefusedFor(t, err, "EarlierVersion"); no.Member != "m1" { // it would find no successor as leader
-			t.Error(no)
-		}
 		if r := f.RollsBack("m1", RollbackOptions{Forget: both}); f.Versions() != "m1 1.0.0, m2 1.1.0, m3 1.1.0" {
 			t.Errorf("%s: %s", f.Versions(), r.FinalState)
 		}

@@ -44,12 +44,12 @@ import (
 //	DataNotReadable    the previous binary cannot read the data (Started.NoWayBack, Config.Readable)
 //	Committed          the upgrade was committed
 //	OtherTarget        the target differs from opt.To, or is a newer version and opt.To is empty
+//	EarlierVersion     the previous binary was built with a library older than 0.7.0
 //	NoCopy             opt.RestoreData is set, but there is no data copy for the previous binary
 //	DataReplicated     opt.RestoreData is set in a raft cluster
 //
 // Every member is checked first, and the refusal names the member that cannot roll back. List it in opt.Forget to
-// proceed without it. A member with an older library version checks its files and data only after the run has begun,
-// and the run then fails before any member is changed.
+// proceed without it. A member whose library is older than 0.7.0 is always left out.
 //
 // # Repeated calls
 //

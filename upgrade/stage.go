@@ -80,6 +80,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	}
 
 	// Check the members and this machine before the archive is stored.
+	o.peers.Libraries(ctx, &view, opt.Forget)
 	if err := view.CheckExcludable(opt.Forget); err != nil {
 		return Staged{}, err
 	}
@@ -235,9 +236,9 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 		}
 
 		run := o.newStagingRun(&current, id, staging.Describe(d, release), opt)
-		byWave = opt.FetchByWave && current.CannotFetchByWave() == ""
+		byWave = opt.FetchByWave && current.Fleet
 		if byWave {
-			run.Fetch = tracking.Fetch{Of: id, Takeover: run.Takeover}
+			run.Fetch = tracking.Fetch{Of: id}
 		}
 		run.SetNote(tracking.RunNote{Of: id, By: opt.By, Note: opt.Note})
 		run.Add(current.Now, o.self, "archive.verified",

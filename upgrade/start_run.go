@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -113,10 +114,15 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 	// The membership may be slow to notice a recovery. A member is unseen if it responds but still counts as unhealthy.
 	unseen := l.o.probeUnhealthy(ctx, &v, peer.IsNotReady)
 
-	// Members that the operator excluded when staging stay excluded, unless they are healthy by now.
+	l.o.peers.Libraries(ctx, &v, v.MemberIDs())
+
+	// Members that the operator excluded when staging stay excluded, unless they can take part by now.
 	startsStaged := v.Run.Status == tracking.Staged
 	if startsStaged {
-		request.Forget = decide.Union(request.Forget, withoutHealthy(&v, v.Run.Forgotten))
+		request.Forget = decide.Union(request.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.CanTakePart))
+	}
+	if err := v.Without(request.Forget).RequireLibraries(); err != nil {
+		return nil, err
 	}
 	if err := v.Startable(request); err != nil {
 		// Unseen members may be the obstacle. In that case the attempt is repeated, to give the membership time.

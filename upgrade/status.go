@@ -40,7 +40,6 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 
 	rollback := view.PossibleRollback()
 	rollback.Forward = view.LeadsForward(rollback.To)
-	rollback.Unobserved = o.binaries.Unobserved()
 	status.Rollback = &rollback
 
 	status.Feed = o.feed.Status(ctx, &view, poll.reports)

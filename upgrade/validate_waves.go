@@ -2,13 +2,11 @@ package upgrade
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -49,8 +47,7 @@ func requireSameRollout(r *tracking.Run, asked tracking.Rollout) error {
 
 // planWaves returns the waves in which a run with these rules would upgrade the members in pending, with notes for the
 // operator. opt identifies the release. It returns nil if rules has no rollout settings.
-func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules tracking.Rules, opt CheckOptions,
-	plan PlanReport, pending []PlanStep) *api.Waves {
+func planWaves(v decide.View, rules tracking.Rules, opt CheckOptions, pending []PlanStep) *api.Waves {
 	// Members that the operator excludes take no part in the waves.
 	var included []string
 	for _, step := range pending {
@@ -60,40 +57,11 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	}
 	v = v.Without(opt.Forget)
 	rules.AllowOutage = opt.AllowOutage
-
-	wantsWaves := rules.Rollout.Waves != "" && !v.Standalone()
-	whySerial := "" // the reason why the members would go one at a time anyway
-	if wantsWaves {
-		whySerial = o.whyPlanIsSerial(ctx, &v, opt, plan.To)
-	}
-	waves := v.PlanWaves(rules, included, whySerial)
-
-	// The waves may upgrade several members at once, which the release has to support.
-	// That support is unknown until the release is staged, so the operator gets a note.
-	notStaged := opt.Head != nil // a head describes an archive that has not been uploaded
-	if wantsWaves && notStaged && waves != nil && waves.AtOnce > 1 {
-		note := "one member at a time if " + plan.To + " does not support waves; this is known once it is staged"
-		waves.Notes = append(waves.Notes, note)
-	}
+	waves := v.PlanWaves(rules, included)
 
 	// FetchByWave is a rollout setting, so waves is not nil if it is set.
 	if rules.Rollout.FetchByWave {
 		waves.Notes = append(waves.Notes, fetchNote(&v, opt))
 	}
 	return waves
-}
-
-// whyPlanIsSerial returns why the members of v would restart one at a time although waves are wanted, or "" if no
-// reason is known. opt identifies the release, and to is its version.
-func (o *Orchestrator) whyPlanIsSerial(ctx context.Context, v *decide.View, opt CheckOptions, to string) string {
-	if why := v.RunsWithoutWaves(); why != "" {
-		return why
-	}
-
-	// Whether the release supports waves is known only once it is staged.
-	isStaged := opt.Head == nil
-	if isStaged && o.checker.StagedLacks(ctx, &v.Run, features.Waves) {
-		return to + " does not support waves"
-	}
-	return ""
 }

@@ -326,6 +326,7 @@ func (s *watchedServer) leave() {
 	r := swaptest.Release{"kvd": string(next)}
 	s.must(s.guard.Journal.Edit(func(j *journal.Journal) {
 		j.Phase, j.Run, j.Attempt, j.Old, j.New, j.OldVersion, j.NewVersion = journal.PhaseClaimed, "R", 1, old, archive.DigestOf(next), "v1", "v2"
+		j.NoteObserver("v1", nil)
 		j.Guard = &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: c.ConfirmTimeout, MinHealthy: c.MinHealthy}
 	}))
 	_, err = (&swap.Executable{Program: s.guard.Program}).PrepareFiles(ctx, r.Files(), r.Open)

@@ -9,7 +9,6 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -35,7 +34,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // chooseReplacer sets the default Replacer if there is none. If the Replacer is an Executable, its companions replace
@@ -336,20 +334,6 @@ func (o *Orchestrator) buildBake() {
 		Notices:       o.notices,
 		Log:           o.c.Logger,
 	})
-}
-
-// withProbes returns m with functions that can use what this process has learned by probing the next binary.
-func withProbes(m restart.Method, probes *features.Probes) restart.Method {
-	wrap := func(f func(context.Context, string) error) func(context.Context, string) error {
-		if f == nil {
-			return nil
-		}
-		return func(ctx context.Context, path string) error { return f(features.WithProbes(ctx, probes), path) }
-	}
-
-	m.Check = wrap(m.Check)
-	m.Restart = wrap(m.Restart)
-	return m
 }
 
 // alternateNames returns the names that the binary may have in an archive, other than its file name.

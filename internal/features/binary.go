@@ -1,116 +1,78 @@
 package features
 
 import (
-	"context"
-	"crypto/sha256"
-	"fmt"
+	"bytes"
 	"io"
 	"os"
-	"slices"
 	"strings"
-	"sync"
 )
 
-// A Binary is a file whose features are in question.
+// A Binary is a file that cannot or must not be started yet, so its methods search it. Compression hides what they look
+// for.
 type Binary struct {
 	Path string
 	Open func() (io.ReadCloser, error) // replaces Path, for a file in an archive
-
-	Digest string  // as an archive.Digest; if it is "", it is computed when needed
-	Probes *Probes // what this process has learned about binaries; may be nil
 }
 
-// Supports reports whether b has the feature. It uses the answer that a binary with the same digest gave to a probe.
-// Without one, it searches the file for the feature's marker. It never starts the file.
-//
-// If the file has to be read and cannot be, Supports returns false and the error.
-func (b Binary) Supports(feature string) (bool, error) {
-	listed, probed := b.probeAnswer()
-	if slices.Contains(listed, feature) {
-		return true, nil
-	}
-
-	marker, hasMarker := markerOf(feature)
-	if !hasMarker {
-		return false, nil
-	}
-	if probed && marker.alwaysListed {
-		return false, nil
-	}
-	return b.search(marker)
+// Library returns the library version with which b was built, or "" if it states none.
+func (b Binary) Library() (number string, err error) {
+	_, err = b.scan(maxLabel, func(window []byte) bool {
+		number = findNumber(window)
+		return number != ""
+	})
+	return number, err
 }
 
-// search reports whether b contains m. Every status asks about the previous binary, so results are cached if the digest
-// is known.
-func (b Binary) search(m marker) (bool, error) {
-	if b.Probes == nil || b.Digest == "" {
-		return b.contains(m.text)
-	}
+// AnswersProbe reports whether b may be probed. Any other file would run as if it were started without arguments.
+func (b Binary) AnswersProbe() (bool, error) {
+	// The string is computed. A constant would also end up in a binary that links this package, but answers no probe.
+	return b.contains(strings.ToUpper("leaderlast_probe"))
+}
 
-	key := searchKey{digest: b.Digest, text: m.text}
-	if found, cached := b.Probes.searches.Load(key); cached {
-		return found.(bool), nil
-	}
+// IsPlainGo reports whether b is a Go binary that is neither compressed nor obfuscated.
+func (b Binary) IsPlainGo() (bool, error) {
+	// The string is computed, because a constant would be in every binary with this library, obfuscated or not.
+	return b.contains(strings.ToLower("\nBUILD\t-COMPILER=GC\n"))
+}
 
-	found, err := b.contains(m.text)
+// BuiltFor reports whether Go's build settings in b name the operating system goos. The string is assembled here,
+// because as a constant it would be in the binaries for all systems.
+func (b Binary) BuiltFor(goos string) (bool, error) {
+	return b.contains("\nbuild\tGOOS=" + goos + "\n")
+}
+
+// contains reports whether the file of b contains text.
+func (b Binary) contains(text string) (bool, error) {
+	return b.scan(len(text), func(window []byte) bool { return bytes.Contains(window, []byte(text)) })
+}
+
+// scan passes the file of b to match in pieces, and reports whether match has accepted one. The pieces overlap, so that
+// every string of up to longest bytes is whole in one of them.
+func (b Binary) scan(longest int, match func(window []byte) bool) (bool, error) {
+	r, err := b.open()
 	if err != nil {
 		return false, err
 	}
-	b.Probes.searches.Store(key, found)
-	return found, nil
-}
-
-type searchKey struct{ digest, text string }
-
-// probeAnswer returns the features that b listed in a probe. probed is false if this process has not probed it.
-func (b Binary) probeAnswer() (listed []string, probed bool) {
-	if b.Probes.isEmpty() { // no need to compute a digest
-		return nil, false
-	}
-
-	digest, err := b.digest()
-	if err != nil {
-		return nil, false
-	}
-
-	b.Probes.mu.Lock()
-	defer b.Probes.mu.Unlock()
-	listed, probed = b.Probes.byDigest[digest]
-	return listed, probed
-}
-
-// Remember stores the features that b has listed in its probe, separated by spaces. b.Probes must not be nil.
-func (b Binary) Remember(listed string) {
-	digest, err := b.digest()
-	if err != nil {
-		return // the file is gone, so nobody can start it
-	}
-
-	b.Probes.mu.Lock()
-	defer b.Probes.mu.Unlock()
-	if b.Probes.byDigest == nil {
-		b.Probes.byDigest = map[string][]string{}
-	}
-	b.Probes.byDigest[digest] = strings.Fields(listed)
-}
-
-// digest returns b.Digest, or else computes it from the file.
-func (b Binary) digest() (string, error) {
-	if b.Digest != "" {
-		return b.Digest, nil
-	}
-
-	r, err := b.open()
-	if err != nil {
-		return "", err
-	}
 	defer r.Close()
 
-	hash := sha256.New()
-	if _, err := io.Copy(hash, r); err != nil {
-		return "", err
+	buf := make([]byte, 256<<10)
+	kept := 0 // bytes carried over from the previous read, which may end in the middle of a string
+	for {
+		n, err := r.Read(buf[kept:])
+		window := buf[:kept+n]
+		if match(window) {
+			return true, nil
+		}
+		if err == io.EOF {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+
+		tail := window[max(0, len(window)-longest+1):]
+		kept = copy(buf, tail)
 	}
-	return fmt.Sprintf("sha256:%x", hash.Sum(nil)), nil
 }
 
 // open opens the file of b.
@@ -119,37 +81,4 @@ func (b Binary) open() (io.ReadCloser, error) {
 		return b.Open()
 	}
 	return os.Open(b.Path)
-}
-
-// Probes holds the answers of the binaries that one process has probed. The zero value is empty, and is safe for
-// concurrent use.
-type Probes struct {
-	mu       sync.Mutex
-	byDigest map[string][]string
-
-	searches sync.Map // searchKey -> bool, for the binaries without an answer
-}
-
-// isEmpty reports whether p is nil or has no answers.
-func (p *Probes) isEmpty() bool {
-	if p == nil {
-		return true
-	}
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.byDigest) == 0
-}
-
-type probesKey struct{}
-
-// WithProbes returns a context that passes p to a restart method, which the application may have wrapped.
-func WithProbes(ctx context.Context, p *Probes) context.Context {
-	return context.WithValue(ctx, probesKey{}, p)
-}
-
-// At returns the binary at path, with the Probes of ctx if it has any: see [WithProbes].
-func At(ctx context.Context, path string) Binary {
-	probes, _ := ctx.Value(probesKey{}).(*Probes)
-	return Binary{Path: path, Probes: probes}
 }

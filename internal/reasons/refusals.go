@@ -40,8 +40,8 @@ const (
 	NotGone = "NotGone" // Omit `--forget` for that member.
 	// The member to exclude is being upgraded.
 	InItsTurn = "InItsTurn" // Wait for its upgrade to end, or run `cancel`.
-	// A member was built with an older version of this library, which does not support the request.
-	EarlierVersion = "EarlierVersion" // Omit the option, or follow the manual steps in the message.
+	// A member, release or rollback target was built with a version of this library that is too old.
+	EarlierVersion = "EarlierVersion" // First install the version that the message names.
 	// Another member cannot read the format in which this member writes the record.
 	// Install this release on that member manually.
 	RecordFormat = "RecordFormat" // If it already runs this release, check that it serves `Config.PeerPath`.

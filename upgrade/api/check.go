@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -39,6 +40,8 @@ const (
 	CheckExpiry    = "archive-expiry"    // the archive has not expired
 	CheckContents  = "archive-contents"  // the archive has acceptable contents
 	CheckOlder     = "archive-older"     // the release is not older than a running version
+
+	CheckLibrary = "library-version" // no member or binary has a library that is too old for this one
 
 	CheckIdle  = "run-in-progress" // no other run or rolling restart is in progress
 	CheckAlarm = "canary-alarm"    // warns if there is an alarm of any source
@@ -254,9 +257,8 @@ type PlanReport struct {
 	// Waves describes the batches in which the members would upgrade. It is nil without a [tracking.Rollout].
 	Waves *Waves `json:"waves,omitempty"`
 
-	// OlderLibraries lists what binaries with an older library version lack. It is empty if none is known to lack
-	// anything, and nil from a server with library version 0.6.0 or older.
-	OlderLibraries []OlderLibrary `json:"older_libraries"`
+	// OlderLibraries is empty. The commands of library version 0.7.0 expect the key.
+	OlderLibraries []json.RawMessage `json:"older_libraries"`
 }
 
 // A PlanStep describes the upgrade of one member in a [PlanReport].

@@ -192,9 +192,6 @@ type StatusRollback struct {
 
 	// Unhealthy is the last version that was replaced under its alarm, or "". It may still be the default target.
 	Unhealthy string `json:"unhealthy,omitempty"`
-
-	// Unobserved lists the kept versions whose library is not known to observe a rollback to them.
-	Unobserved []string `json:"unobserved,omitempty"`
 }
 
 // StatusRun describes the current or last run, an upgrade or rollback of all members, in a [Status].

@@ -1093,18 +1093,7 @@ components:
             min_healthy_ns: { type: integer }
         cost: { $ref: "#/components/schemas/TextsOrNull" }
         way_back: { type: string }
-        older_libraries:
-          type: [array, "null"]
-          description: What binaries with an older library version lack, grouped by the binaries that it affects
-          items:
-            type: object
-            required: [library_versions, lacks]
-            properties:
-              library_versions: { $ref: "#/components/schemas/Texts" }
-              members: { $ref: "#/components/schemas/Texts" }
-              release: { type: string, description: "The version of the new binary, if it is staged and affected" }
-              rollback_target: { type: string, description: "The version of the previous binary, if it is affected" }
-              lacks: { $ref: "#/components/schemas/Texts" }
+        older_libraries: { type: array, items: { type: object }, description: Always empty }
         data: { $ref: "#/components/schemas/TextsOrNull" }
         ready: { type: boolean }
         archive: { $ref: "#/components/schemas/Release" }
@@ -1347,7 +1336,6 @@ components:
             by_name: { type: array, items: { type: string }, description: Kept versions that a rollback goes to only with to }
             last_good: { type: string, description: The kept version from before a release that was replaced under its alarm }
             unhealthy: { type: string, description: The last version that was replaced under its alarm }
-            unobserved: { type: array, items: { type: string }, description: Kept versions that may not observe a rollback to them }
         situation:
           type: object
           description: What the status means; see docs/reference/monitoring.md. Its texts may change, and states and topics may be added.

@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -199,7 +198,7 @@ func TestKeepSockets(t *testing.T) {
 		}
 		var next inheritedState
 		lent := 0
-		_, err1 = s.passFiles(&next, features.Binary{Path: os.DevNull}, func(fd int) (int, error) { return fd, nil })
+		_, err1 = s.passFiles(&next, func(fd int) (int, error) { return fd, nil })
 		err2 = s.lend(os.Getpid(), firstFD, func(_ string, fds []int) error { lent = len(fds); return nil })
 		if err := errors.Join(err1, err2); err != nil || len(next.Sockets) != want || lent != want || exists(path) != keep {
 			t.Errorf("keep %v: %d are passed on and %d lent, the file exists: %v; %v", keep, len(next.Sockets), lent, exists(path), err)

@@ -20,13 +20,12 @@ const (
 )
 
 // bind calls open to bind a new socket. If a leftover of this server occupies the address, bind removes it and retries.
-// A leftover is an unused inherited socket, or the file of a Unix socket without a listener. displaced reports whether
-// an inherited socket occupied the address.
-func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (socket T, displaced bool, err error) {
+// A leftover is an unused inherited socket, or the file of a Unix socket without a listener.
+func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (socket T, err error) {
 	socket, err = open()
 	var opErr *net.OpError
 	if !errors.Is(err, syscall.EADDRINUSE) || !errors.As(err, &opErr) {
-		return socket, false, err
+		return socket, err
 	}
 
 	switch addr := opErr.Addr.(type) {
@@ -36,16 +35,15 @@ func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (socke
 		}
 
 	case interface{ AddrPort() netip.AddrPort }: // TCP or UDP
-		var closeErr error
-		displaced, closeErr = s.closeBlocking(opErr.Net, addr.AddrPort())
+		displaced, closeErr := s.closeBlocking(opErr.Net, addr.AddrPort())
 		if closeErr != nil {
-			return socket, false, fmt.Errorf("%w; %w", err, closeErr)
+			return socket, fmt.Errorf("%w; %w", err, closeErr)
 		}
 		if displaced {
 			socket, err = openWhenReleased(ctx, open)
 		}
 	}
-	return socket, displaced, err
+	return socket, err
 }
 
 // openWhenReleased calls open until the address is no longer in use, for at most releaseTimeout or until ctx ends.

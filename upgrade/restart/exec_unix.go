@@ -18,7 +18,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/features"
 )
 
 // checkExec returns an error if this process could not exec the binary at path now. Except in a rollback, it also fails
@@ -133,7 +132,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSign
 	defer kept.restore() // reached only if exec failed
 	s.mu.Lock()
 	state.Lent = s.lent
-	managerNames, err := s.passFiles(&state, features.At(ctx, path), kept.keep)
+	managerNames, err := s.passFiles(&state, kept.keep)
 	s.mu.Unlock()
 	if err != nil {
 		return err

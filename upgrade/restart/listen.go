@@ -51,8 +51,7 @@ type heldFile struct {
 
 	drops *uint32 // the kernel's count of dropped datagrams when the application began to stop; nil before
 
-	from      *inheritedFile // nil if it was opened anew
-	displaced bool           // an inherited socket had to be closed to bind this one
+	from *inheritedFile // nil if it was opened anew
 }
 
 // managed reports whether h came from the service manager, and so is passed on with its original descriptor number.
@@ -252,8 +251,7 @@ func inheritOrOpen[T any](ctx context.Context, s *Sockets, held *heldFile,
 		held.from = nil // open a new socket instead
 	}
 
-	// displaced records whether an inherited socket had to be closed to free the address.
-	socket, held.displaced, err = bind(ctx, s, open)
+	socket, err = bind(ctx, s, open)
 	held.file = socketFileOf(held.key)
 	return socket, err
 }

@@ -42,7 +42,7 @@ func checkNotifySocket() error {
 }
 
 // reannounceMainPID makes systemd recognize this process as its own child once the parent, oldPID, has exited. This is
-// needed after a hand-over from older library versions, which start the successor as their own child.
+// needed after a hand-over in which the old process had to start the successor as its own child.
 func reannounceMainPID(oldPID int) {
 	if startup.Getenv(notifySocket) == "" {
 		return // no systemd listens for notifications

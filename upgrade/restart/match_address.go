@@ -137,7 +137,7 @@ func (h *inheritedFile) isAtPath(want key) bool {
 }
 
 // isBoundToSocketFile reports whether wantedFile, the file at the path in want, is the socket file of h. It compares
-// paths, because older library versions do not pass the file's identity.
+// paths, for a socket that was passed without the identity of its file.
 func (h *inheritedFile) isBoundToSocketFile(wantedFile fs.FileInfo, want key) bool {
 	boundFile, err := os.Stat(h.addr)
 	sameFile := err == nil && os.SameFile(wantedFile, boundFile)

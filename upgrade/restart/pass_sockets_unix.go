@@ -6,20 +6,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"sync"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // maxAliases is how many earlier spellings of a socket are remembered.
 const maxAliases = 3
 
-// passFiles lists in state the descriptors that the new binary, next, will inherit. It returns the names of the service
+// passFiles lists in state the descriptors that the new binary will inherit. It returns the names of the service
 // manager's sockets, which come first. passFD makes one descriptor inheritable, and returns its number in the new
 // binary. s.mu must be held.
-func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
-	passFD func(fd int) (nextFD int, err error)) (names []string, err error) {
+func (s *Sockets) passFiles(state *inheritedState, passFD func(fd int) (int, error)) (names []string, err error) {
 	for _, h := range s.activated {
 		names = append(names, h.name)
 		if _, err := passFD(h.FD); err != nil {
@@ -38,7 +35,7 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 		state.Sockets = append(state.Sockets, file)
 	}
 
-	s.passHeldFiles(next, passAndList)
+	s.passHeldFiles(passAndList)
 
 	// Before Ready, there may also be inherited descriptors that the application has not requested yet.
 	for _, h := range s.inherited {
@@ -48,39 +45,15 @@ func (s *Sockets) passFiles(state *inheritedState, next features.Binary,
 	return names, firstErr
 }
 
-// passHeldFiles calls pass for each descriptor that the application holds and that the new binary, next, should
-// inherit. It omits the service manager's sockets. s.mu must be held.
-func (s *Sockets) passHeldFiles(next features.Binary, pass func(handoffFile)) {
-	// The new binary may have an older version of this library, which needs special treatment. Finding that out may
-	// read the whole binary while clients wait, so it is done only on demand.
-	nextIsOlder := sync.OnceValue(func() bool {
-		knowsAliases, _ := next.Supports(features.SocketAliases)
-		return !knowsAliases
-	})
-
+// passHeldFiles calls pass for each descriptor that the application holds and that the new binary should inherit. It
+// omits the service manager's sockets. s.mu must be held.
+func (s *Sockets) passHeldFiles(pass func(handoffFile)) {
 	for _, h := range s.held {
 		raw, closedErr := h.conn.SyscallConn()
 		if closedErr != nil || h.managed() {
 			continue
 		}
-
-		// To bind a "displaced" socket, this process had to close an inherited one that was in the way. An older
-		// version cannot do that. It gets no such socket, which could block the address that it wants to bind.
-		if h.displaced && nextIsOlder() {
-			continue
-		}
-
-		raw.Control(func(fd uintptr) { // not called if the application has closed it
-			file := h.handoff(int(fd))
-			pass(file)
-
-			// An older version matches a socket only by the spelling of its address, so it gets one entry per spelling.
-			if len(file.Aliases) > 0 && nextIsOlder() {
-				for _, alias := range file.Aliases {
-					pass(handoffFile{FD: file.FD, key: alias})
-				}
-			}
-		})
+		raw.Control(func(fd uintptr) { pass(h.handoff(int(fd))) }) // not called if the application has closed it
 	}
 }
 

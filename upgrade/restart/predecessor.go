@@ -24,7 +24,7 @@ const (
 )
 
 // msgReleased is the old process's reply that it will not take over again. Its Report follows as JSON when it exits.
-// Older library versions parse both together, so the byte is white space.
+// The byte is white space, so that a reader may parse both together.
 const msgReleased = '\n'
 
 // A parentProcess is the old process of a hand-over, as seen from the new one, while it can still take over again.
@@ -109,7 +109,7 @@ func (s *Sockets) Confirm() {
 }
 
 // releaseParent notifies the old process of a hand-over that it must no longer stand by as a fallback, so that a
-// rollback can restart this one. It waits at most a second for the reply, which older library versions do not send.
+// rollback can restart this one. It waits at most a second for the reply.
 func (s *Sockets) releaseParent(ctx context.Context) {
 	s.Confirm()
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

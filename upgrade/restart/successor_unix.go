@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
@@ -59,7 +58,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, stats predecessor) (*s
 	defer unix.Close(theirs)
 
 	stats.OOMScore = oomScore(os.Getpid())
-	env, files, closeFiles, err := s.successorEnvAndFiles(features.At(ctx, path), stats, theirs, nonce)
+	env, files, closeFiles, err := s.successorEnvAndFiles(stats, theirs, nonce)
 	if err != nil {
 		ours.Close()
 		return nil, err
@@ -102,7 +101,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, stats predecessor) (*s
 // successorEnvAndFiles returns the environment and the descriptors for the new process of a hand-over. linkFD is the
 // successor's end of the socket pair between both processes, which it recognizes by nonce. The caller must call done
 // after the fork, even if that fails.
-func (s *Sockets) successorEnvAndFiles(next features.Binary, stats predecessor, linkFD int,
+func (s *Sockets) successorEnvAndFiles(stats predecessor, linkFD int,
 	nonce string) (env []string, files []uintptr, done func(), err error) {
 	var table descriptorTable
 	table.addStandardStreams()
@@ -118,7 +117,7 @@ func (s *Sockets) successorEnvAndFiles(next features.Binary, stats predecessor, 
 
 	// Next come the service manager's sockets, with their original numbers, and then the other files. Pass duplicates,
 	// because the application may close its descriptors before the fork.
-	state.Manager, err = s.passFiles(&state, next, table.addDuplicate)
+	state.Manager, err = s.passFiles(&state, table.addDuplicate)
 	if err != nil {
 		table.closeDuplicates()
 		return nil, nil, nil, err
@@ -142,7 +141,7 @@ func (t *descriptorTable) addStandardStreams() {
 }
 
 // successorEnv returns the environment that passes state to the new process of a hand-over. It omits WATCHDOG_PID, so
-// that the successor assumes that the systemd watchdog applies to it. Older library versions rely on that.
+// that the successor assumes that the systemd watchdog applies to it.
 func successorEnv(state *inheritedState) []string {
 	return append(startup.Without(environ(), watchdogPID), state.variable())
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -27,22 +28,14 @@ var versions = []string{"1.0.0", "1.1.0", "1.2.0"}
 // script returns the simulated binary of the test server kvd: a shell script that reports the given version when the
 // library starts it briefly to identify it.
 func script(version string) string {
-	features := ""
-	if knowsWaves(version) {
-		features = `,"features":"waves"`
-	}
 	return fmt.Sprintf(`#!/bin/sh
 if [ -n "$LEADERLAST_PROBE" ]; then
-	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1%s}' >&3
+	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1,"features":"%s"}' >&3
 	exit 0
 fi
 echo %s
-`, version, runtime.GOOS, runtime.GOARCH, features, version)
+`, version, runtime.GOOS, runtime.GOARCH, features.Label, version)
 }
-
-// knowsWaves reports whether a simulated version supports upgrading several members at once (in waves). The last one
-// does not: it stands for a binary built with an older library version.
-func knowsWaves(version string) bool { return version != versions[2] }
 
 // A machine holds the state of one member that outlives its processes. All fields are guarded by the world's mutex.
 type machine struct {

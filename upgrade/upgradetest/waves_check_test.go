@@ -143,8 +143,6 @@ func (j *waveJudge) checkWave(old, now tracking.Run, granted []string) error {
 			return fmt.Errorf("W7: %s has failed, and gets another turn", t.Member)
 		case j.rollout.ByZone && j.zoneOf(t.Member) != j.zoneOf(granted[0]) && !slices.Contains(append(granted, t.Member), j.moved):
 			return fmt.Errorf("W6: %s gets a turn while %s has one", granted[0], t.Member)
-		case len(now.Turns) > 1 && !knowsWaves(now.Archive.Version):
-			return fmt.Errorf("W8: %v have turns, and %s does not support waves", open, now.Archive.Version)
 		}
 	}
 	if len(open) > 1 {
@@ -171,8 +169,6 @@ func (j *waveJudge) checkView(now tracking.Run, granted, permitted []string, vie
 			return fmt.Errorf("W3: %v get turns, and the voter %s has one of %d", granted, id, len(now.Turns))
 		case m.Leader && slices.Contains(granted, id):
 			return fmt.Errorf("W4: %s leads, and gets one of %d turns", id, len(now.Turns))
-		case id == j.released && m.Healthy && !m.Leader:
-			return fmt.Errorf("W8: %v get turns, and %s does not support waves", granted, id)
 		}
 	}
 	switch most, err := strconv.Atoi(j.rollout.MaxDown); {

@@ -27,8 +27,6 @@ type waveCase struct {
 
 	pauseAfter     int    // in a fleet
 	faultyRestarts []int  // the restarts, from 1, after which the new binary never becomes ready
-	released       string // the member that does not report support for waves
-	goal           string // the target of a fleet's first upgrade, if not versions[1]
 	strikes        string // the fault at the first grant of several turns: promotion, outage or move
 }
 
@@ -46,8 +44,6 @@ var waveCases = []waveCase{
 	{name: "zones", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,4", ByZone: true, MaxFailures: 1},
 		faultyRestarts: []int{1}, strikes: move},
 	{name: "MinAvailable", members: 6, serving: 3, rollout: tracking.Rollout{Waves: "9"}, strikes: outage},
-	{name: "released member", members: 5, voters: 3, rollout: tracking.Rollout{Waves: "3"}, released: "m2"},
-	{name: "released target", members: 3, serving: 1, rollout: tracking.Rollout{Waves: "3"}, goal: versions[2]},
 	{name: "promotion", members: 5, voters: 3, rollout: tracking.Rollout{Waves: "2"}, strikes: promotion},
 	{name: "pause-after", members: 4, serving: 1, rollout: tracking.Rollout{Waves: "3"}, pauseAfter: 2},
 	{name: "no quorum", members: 4, voters: 4, serving: 2, rollout: tracking.Rollout{Waves: "3"}},
@@ -95,9 +91,6 @@ func (j *waveJudge) inFleet(t *testing.T, seed uint64) outcome {
 		f.waves, f.size, f.bad, f.pauseAfter = j, j.members, "", j.pauseAfter
 		f.needed = minimum{fmt.Sprint(j.serving), func(int) int { return j.serving }}
 		f.goals = []string{versions[1]}
-		if j.goal != "" {
-			f.goals[0] = j.goal
-		}
 	})
 }
 
@@ -175,9 +168,6 @@ func (j *waveJudge) configure(member string, c *upgrade.Config) {
 	if j.voters > 0 && j.serving > 0 {
 		c.Cluster = withMinimum{c.Cluster, j.serving}
 	}
-	if member == j.released {
-		c.Tracking = withoutFeatures{c.Tracking, tracking.MemberKey(member)}
-	}
 }
 
 // zoneOf puts neighbours into different zones.
@@ -200,25 +190,4 @@ func (m withMinimum) Members(ctx context.Context) ([]cluster.Member, error) {
 		all[i].MinAvailable = m.serving
 	}
 	return all, err
-}
-
-// withoutFeatures makes a member write the report of an older library version. As the leader it still runs the current
-// code and supports waves; the state search in package decide covers older leaders.
-type withoutFeatures struct {
-	tracking.Store
-	report string // the key of the member's report
-}
-
-func (s withoutFeatures) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	if key == s.report {
-		r, err := tracking.DecodeReport(value)
-		if err != nil {
-			return "", err
-		}
-		r.Features, r.FeaturesOf = nil, ""
-		if value, err = r.Encode(); err != nil {
-			return "", err
-		}
-	}
-	return s.Store.Swap(ctx, key, old, value)
 }

@@ -70,7 +70,7 @@ var table = []row{
 	{Package: "upgrade/internal/enginetest", Ours: []string{"..."}, Others: []string{hclog}},
 	{Package: "upgrade/internal/service",
 		Engine: []string{"machine/barrier", "machine/binfile", "machine/datafiles", "machine/guard", "machine/precheck",
-			"run/oldproc", "state/decide"},
+			"member/compat", "run/oldproc", "state/decide"},
 		Ours: []string{"archive", "cluster", "tracking", "internal/replica", "internal/startup", "internal/wait",
 			"internal/lameduck", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi",
 			"internal/cutoff", "internal/traffic", "upgrade/upgradecmd", "internal/linger", "internal/durable",
@@ -119,6 +119,8 @@ var table = []row{
 		"machine/journal", "member/peer", "member/record", "state/decide", "state/finding", "state/reversal"},
 		Ours: []string{"cluster", "tracking", "internal/..."}},
 
+	{Package: "upgrade/internal/member/compat", Engine: []string{"machine/journal"},
+		Ours: []string{"tracking", "upgrade/api", "internal/features"}},
 	{Package: "upgrade/internal/member/events", Engine: []string{"member/record", "state/decide", "state/situation"},
 		Ours: []string{"cluster", "tracking", "upgrade/api", "internal/..."}},
 	{Package: "upgrade/internal/member/health", Engine: []string{"machine/precheck", "member/lifecycle"},
@@ -127,7 +129,7 @@ var table = []row{
 	{Package: "upgrade/internal/member/peer", Engine: []string{"machine/crashlog", "machine/datafiles",
 		"machine/journal", "machine/precheck", "member/health", "state/decide"},
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "internal/..."}},
-	{Package: "upgrade/internal/member/record", Engine: []string{"member/lifecycle", "state/decide"},
+	{Package: "upgrade/internal/member/record", Engine: []string{"member/compat", "member/lifecycle", "state/decide"},
 		Ours: []string{"cluster", "tracking", "upgrade/api", "internal/..."}},
 
 	{Package: "upgrade/internal/machine/barrier", Ours: []string{"archive", "internal/..."}},

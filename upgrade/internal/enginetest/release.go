@@ -8,21 +8,21 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// Script returns a shell script that stands in for a binary. It responds to a probe as the given version of kvd. Its
-// last line has the markers of the features that it lists.
+// Script returns a shell script that stands in for a binary. It responds to a probe as the given version of kvd.
 func Script(version string) string {
 	return fmt.Sprintf(`#!/bin/sh
 if [ -n "$LEADERLAST_PROBE" ]; then
 	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s",' \
-		'"reads":[1],"writes":1,"features":"waves fleet-rollback installed"}' >&3
+		'"reads":[1],"writes":1,"features":"%s"}' >&3
 	exit 0
 fi
-echo %s # json:"by_zone, json:"from_archive,
-`, version, guard.Goos, guard.Goarch, version)
+echo %s
+`, version, guard.Goos, guard.Goarch, features.Label, version)
 }
 
 // Packed returns an unsigned archive of version.

@@ -5,18 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/backend"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -145,7 +142,7 @@ func (s *startupCheck) toleratesMissingKey(ctx context.Context, path string, key
 	if cutoff.RestartID(ctx) != "" {
 		return s.standalone || startedBefore(s.dir) || enoughKeys
 	}
-	return enoughKeys && skipsRemovedKeys(ctx, binfile.Program{Path: path})
+	return enoughKeys
 }
 
 // regainsPermission reports whether err is a lack of permission that the next start will not have. A supervisor starts
@@ -163,14 +160,9 @@ func (s *startupCheck) regainsPermission(ctx context.Context, err error) bool {
 func (s *startupCheck) dispensable(ctx context.Context, path string, err error) bool {
 	onlyDisablesUpgrades := s.standalone && unavailable(err)
 
-	// A rollback target serves without these files, unless it has an older library version.
+	// A rollback target serves without these files.
 	if cutoff.InRollback(ctx) {
-		if !onlyDisablesUpgrades {
-			return false
-		}
-		previous := features.At(ctx, binfile.Program{Path: path}.PreviousPath())
-		servesAnyway, _ := previous.Supports(features.OptionalUpgrades)
-		return servesAnyway
+		return onlyDisablesUpgrades
 	}
 
 	// If upgrades are disabled, another check already reports the cause, except in a rolling restart.
@@ -179,20 +171,6 @@ func (s *startupCheck) dispensable(ctx context.Context, path string, err error) 
 	}
 	inRollingRestart := cutoff.RestartID(ctx) != ""
 	return !inRollingRestart || onlyDisablesUpgrades
-}
-
-// skipsRemovedKeys reports whether the binary that will replace p can start with a missing key file, as all binaries
-// that support rolling restarts can.
-func skipsRemovedKeys(ctx context.Context, p binfile.Program) bool {
-	next := p.NextPath()
-	if cutoff.InRollback(ctx) {
-		next = p.PreviousPath()
-	} else if _, err := os.Stat(next); errors.Is(err, fs.ErrNotExist) {
-		return true // the release is not unpacked yet, and the check runs again before the server stops
-	}
-
-	supported, _ := features.At(ctx, next).Supports(features.Restart)
-	return supported
 }
 
 // Absolute returns the absolute form of path, or path itself if that cannot be determined.

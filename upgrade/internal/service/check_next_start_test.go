@@ -16,7 +16,6 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -99,21 +98,14 @@ func TestNewMemberNeedsAKeyAtEveryAttempt(t *testing.T) {
 	}
 }
 
-func TestEarlierBinaryNeedsEveryKeyFile(t *testing.T) {
+func TestNextStartToleratesARemovedKeyFile(t *testing.T) {
 	c := memberWithKeys(t)
-	check, p := checkAfterStart(t, c), binfile.Program{Path: c.Started.Program.Path}
+	check := checkAfterStart(t, c)
 	noError(t, os.Remove(c.Keys[0]))
-	current, err := os.Executable()
-	noError(t, err)
-	rollback := cutoff.Rollback(t.Context())
-	for path, ctx := range map[string]context.Context{p.NextPath(): t.Context(), p.PreviousPath(): rollback} {
-		noError(t, os.WriteFile(path, []byte("an earlier library"), 0o600))
-		if err := check(ctx); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%s: %v", path, err)
-		}
-		noError(t, check(cutoff.Restart(t.Context(), "r")))
-		noError(t, errors.Join(os.Remove(path), os.Symlink(current, path), check(ctx)))
-	}
+
+	noError(t, check(t.Context()))
+	noError(t, check(cutoff.Rollback(t.Context())))
+	noError(t, check(cutoff.Restart(t.Context(), "r")))
 }
 
 // A server whose upgrades are disabled can be restarted, so its check must still find what would stop the next start.

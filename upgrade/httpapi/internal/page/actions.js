@@ -122,7 +122,7 @@ const buttonActions = {
   'rollback-named': { label: 'Roll back', run: () => {
     const { to, text } = namedRollback()
     return question({ title: 'Roll back to ' + named(to) + '?', yes: 'Roll back', word: to, reason: true,
-      lines: [sentence(text), unobserved(to)], send: () => post('rollback', [['to', to]]) })
+      lines: [sentence(text)], send: () => post('rollback', [['to', to]]) })
   } },
   'rollback-now': { label: 'Roll back now', run: () => rollback('Cancel the upgrade and roll back to ' + named(rollbackTarget()) + '?',
     'Roll back now', ['This waits for a member that is restarting, even if it hangs.',

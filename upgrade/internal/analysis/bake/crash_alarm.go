@@ -29,8 +29,8 @@ func (m *Monitor) Observation() *api.StatusBake {
 	}
 }
 
-// Observe reports the crashes of the running binary as a verdict of canary analysis in v.Local, so that leaders of
-// every library version raise and end the alarm for them.
+// Observe reports the crashes of the running binary as a verdict of canary analysis in v.Local, so that the leader
+// raises and ends the alarm for them.
 func (m *Monitor) Observe(v *decide.View) {
 	// Crashes must count again before a rolling restart is reported as finished.
 	started := m.c.Started
@@ -74,9 +74,6 @@ func (m *Monitor) CrashVerdict(v *decide.View) *tracking.Analysis {
 	if bake.Failed != "" || bake.Version != v.Local.Version {
 		return nil // the binary that has crashed is no longer installed
 	}
-	if m.mightHoldRollback(bake, &v.Run) {
-		return nil // a verdict could pause the automatic rollback that has restored this binary
-	}
 
 	result := &tracking.Analysis{Run: bake.Run, Member: v.Self, Version: bake.Version, At: bake.CrashedAt}
 	if bake.Crashing { // the binary has not recovered from its crashes yet
@@ -102,19 +99,6 @@ func crashVerdictText(bake journal.Bake) string {
 		text += observation.IntendedExitHint(bake.DescribeUnknown())
 	}
 	return text
-}
-
-// mightHoldRollback reports whether a verdict could pause run, an automatic rollback that has restored this binary.
-func (m *Monitor) mightHoldRollback(bake journal.Bake, run *tracking.Run) bool {
-	inProgress := run.Status == tracking.Working && run.Chain() == bake.Run
-	if !bake.Restored || !inProgress || decide.ByOperator(run) {
-		return false
-	}
-
-	// A newer binary that has not announced the rollback has an older library version, whose leaders pause any run
-	// for an alarm.
-	announced := m.c.Started.Journal.Now().Rollback.Run == bake.Run
-	return !announced
 }
 
 // hasStayedHealthy reports whether this process has run for MinHealthy since its startup ended.

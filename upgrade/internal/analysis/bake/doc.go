@@ -11,13 +11,11 @@
 //     locally (package guard), which needs no record.
 //   - A member that has rolled back locally, or has long been unhealthy, requests an ordinary rollback. Unhealthy time
 //     counts only while the record is readable, because an outage is not the release's fault.
-//   - A member that has rolled back to an older library version cannot make that request, so the other members take
-//     turns checking for such members.
 //   - Each run gets at most one rollback, which appears in the record and the history. It uses only the options of that
 //     run.
 //
 // check_readiness_loop.go has the loop that checks for failures, countdown.go the remaining time and its end, and
-// roll_back_failed_release.go the decision to roll back. follow_peer_rollback.go finds another member's local rollback.
+// roll_back_failed_release.go the decision to roll back.
 //
 // # The watch
 //

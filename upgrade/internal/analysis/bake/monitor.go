@@ -55,7 +55,6 @@ type Monitor struct {
 	wakeup     chan struct{} // wakes Run
 	dataWakeup chan struct{} // wakes pollReadable
 
-	peerChecks    int       // calls of findPeerRollback
 	loggedOutcome string    // the last one that rollBackInRun has logged
 	readySince    time.Time // see awaitSettings
 

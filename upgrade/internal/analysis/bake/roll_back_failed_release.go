@@ -46,10 +46,6 @@ func (m *Monitor) handleSymptoms(ctx context.Context, found symptoms) {
 		bake = m.bake()
 	}
 
-	// Even without a fault here, the release has failed if another member has rolled it back.
-	if found.fault == "" {
-		found.fault = m.findPeerRollback(ctx, bake)
-	}
 	alarm := m.rollBackIfFailed(ctx, bake, found)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return // the monitor is stopping; after a mere timeout, the alarm is still recorded

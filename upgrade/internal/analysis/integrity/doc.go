@@ -17,7 +17,7 @@
 //
 // # Damage
 //
-// Damage is recorded in a file next to the binary, because older library versions would erase a field of the journal.
+// Damage is recorded in a file next to the binary.
 // Snapshots are postponed, so the next binary rebuilds the state from a good snapshot and the log. That binary verifies
 // the result, and removes the file. Otherwise the file stays until an operator removes it.
 //

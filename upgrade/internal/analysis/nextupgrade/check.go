@@ -63,10 +63,6 @@ func New(c Config) *Check {
 	k.due = []string{aspectCompanions, aspectFeed, aspectKeys, aspectSigners, aspectRestart}
 
 	k.before = j.Predecessor
-	if k.before.Passed == nil {
-		// The previous binary has an older library version, which records no feed directory. Assume the present one.
-		k.before.FeedDir = c.FeedDir
-	}
 	if k.skipped() {
 		// The settings skip this check. With no aspect listed as passed, every fault is only a warning.
 		k.before.Passed = nil
@@ -87,7 +83,7 @@ func (k *Check) skipped() bool { return slices.Contains(k.c.Machine.Skip, preche
 func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor {
 	address, _ := k.c.Feed()
 	result := journal.Predecessor{
-		Passed:      []string{}, // nil would stand for an older library version
+		Passed:      []string{}, // 0.7.0 would take nil for an older library version
 		Feed:        address,
 		FeedBuiltIn: k.c.FeedBuiltIn,
 	}

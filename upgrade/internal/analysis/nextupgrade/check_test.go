@@ -23,7 +23,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -244,45 +243,38 @@ func mistyped(t *testing.T, key archive.PublicKey) archive.PublicKey {
 type deadEnd struct {
 	build func(*scene, *upgrade.Config)
 
-	// The words by which it is reported, after a predecessor that has recorded its result, and after one that has not.
-	why, whyWithoutResult string
+	why string // the words by which it is reported
 }
 
 var deadEnds = map[string]deadEnd{
 	"companion in a directory": {
-		build:            func(_ *scene, config *upgrade.Config) { invalidCompanion(config) },
-		why:              "plugins/auth",
-		whyWithoutResult: "plugins/auth",
+		build: func(_ *scene, config *upgrade.Config) { invalidCompanion(config) },
+		why:   "plugins/auth",
 	},
 	"no feed": {
-		build:            func(_ *scene, config *upgrade.Config) { config.Feed = "" },
-		why:              "no usable feed",
-		whyWithoutResult: "an earlier version followed one",
+		build: func(_ *scene, config *upgrade.Config) { config.Feed = "" },
+		why:   "no usable feed",
 	},
 	"feed with a wrong scheme": {
-		build:            func(_ *scene, config *upgrade.Config) { config.Feed = "htps://site" },
-		why:              "no usable feed",
-		whyWithoutResult: "an earlier version followed one",
+		build: func(_ *scene, config *upgrade.Config) { config.Feed = "htps://site" },
+		why:   "no usable feed",
 	},
 	"wrong key": {
-		build:            func(s *scene, config *upgrade.Config) { trust(config, s.other) },
-		why:              "cannot verify the feed",
-		whyWithoutResult: "cannot verify the feed",
+		build: func(s *scene, config *upgrade.Config) { trust(config, s.other) },
+		why:   "cannot verify the feed",
 	},
 	"mistyped key with the right ID": {
 		build: func(s *scene, config *upgrade.Config) {
 			config.Keys = []archive.PublicKey{mistyped(s.T, config.Keys[0])}
 		},
-		why:              "cannot verify the feed",
-		whyWithoutResult: "cannot verify the feed",
+		why: "cannot verify the feed",
 	},
 	"restart method": {
 		build: func(_ *scene, config *upgrade.Config) {
 			build := failingRestart(errors.New("no supervisor"))
 			build(config)
 		},
-		why:              "no supervisor",
-		whyWithoutResult: "no supervisor",
+		why: "no supervisor",
 	},
 }
 
@@ -332,11 +324,6 @@ func TestDeadEndIsRolledBack(t *testing.T) {
 		reworded.Message = "another wording"
 		wantAdviceToSkip(t, status, reworded)
 
-		// It is the same for an older library version, which stores only the message.
-		older := *status.Run
-		older.FailedNextUpgrade = false
-		wantAdviceToSkip(t, status, older)
-
 		// A corrected release can be installed.
 		s.site.Publish("1.1.1")
 		s.restart()
@@ -385,15 +372,6 @@ func TestFleetGoesOnAfterNoWayBack(t *testing.T) {
 			t.Errorf("log: %v, want a warning about plugins/auth", run.Log)
 		}
 		fleet.Have("a 1.1.0, b 1.1.0")
-	})
-}
-
-func TestWarnsWithoutAResultOfThePredecessor(t *testing.T) {
-	eachDeadEnd(t, func(_ *testing.T, s *scene, tc deadEnd) {
-		s.restart()
-		s.Rewrite(func(j *journal.Journal) { j.Predecessor = journal.Predecessor{} })
-
-		s.wantAccepted(tc.whyWithoutResult)
 	})
 }
 

@@ -12,7 +12,7 @@
 //
 // Before the restart, the predecessor writes the aspects that it passes to the journal ([Check.Result]). The new binary
 // is rolled back only for those ([Check.Verify]), and warns about the others. It therefore only warns if the
-// predecessor has an older library version, or if the check is skipped. A rollback is never checked.
+// check is skipped. A rollback is never checked.
 //
 // The feed's host is not contacted, and the expiry of the copy is ignored, because neither depends on the build.
 //

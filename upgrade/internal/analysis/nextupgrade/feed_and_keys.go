@@ -69,11 +69,6 @@ func (k *Check) checkFeed(address string) (fault, warning string) {
 		return why, ""
 	}
 
-	// A predecessor with an older library version has not recorded its feed, but may have left a copy.
-	if address == "" && k.feedCopy != nil && !k.c.FeedFromEnv {
-		return "", "has no usable feed, and an earlier version followed one"
-	}
-
 	lostBuiltInFeed := k.before.FeedBuiltIn && !k.c.FeedBuiltIn
 	if lostBuiltInFeed && !k.skipped() { // the settings can skip the check, which silences this warning
 		// The loss is no fault here, because this server does not rely on the built-in feed. Other servers may.

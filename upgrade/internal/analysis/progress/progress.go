@@ -175,7 +175,7 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 		case reply.Err != nil:
 			p.c.Log.Debug("a member has not confirmed its progress", "member", id, "error", reply.Err)
 			v.Local.Unconfirmed[id] = "does not confirm that it applies the log"
-		case reply.Standing.Stalled: // an older library version never reports this
+		case reply.Standing.Stalled:
 			v.Local.Unconfirmed[id] = decide.HasStalled
 		case needsCurrentReport && isOutdated(v.Reports[id], &reply):
 			v.Local.Unconfirmed[id] = "has yet to update its report"
@@ -185,13 +185,7 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 
 // isOutdated reports whether a member's report in the record differs from its reply.
 func isOutdated(report tracking.Report, reply *peer.Reply) bool {
-	if reply.Boot != report.Boot {
-		return true
-	}
-	if reply.Unknown {
-		return false // an older library version does not know the question
-	}
-	return reply.Standing != decide.StandingIn(report)
+	return reply.Boot != report.Boot || reply.Standing != decide.StandingIn(report)
 }
 
 // CountStopping marks those of members as down in v that are shutting down. Unlike Confirm, it accepts a member that has

@@ -87,11 +87,6 @@ func (t *trial) setBaseline(oldLeader journal.LeaderBaseline, meter *traffic.Met
 
 // applyRules fits the length that the old leader has asked for to the rules of the run.
 func (t *trial) applyRules(rules *tracking.Rules) {
-	// A leader with an older library version asks for a short trial whenever MinHealthy is set.
-	if !limits.ShortensTrials(rules.MinHealthy) {
-		t.length = max(t.length, t.base.Patience())
-	}
-
 	t.limit = min(limits.MaxTrial, limits.WithoutReserve(rules.MemberTimeout))
 	t.length = max(min(t.length, t.limit), rules.MinHealthy)
 }

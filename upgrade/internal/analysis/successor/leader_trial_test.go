@@ -678,8 +678,7 @@ func TestPlanShowsLeaderTrial(t *testing.T) {
 		c := NewReplicated(t, App{}, "m1", "m2", "m3")
 		Stage(t, c.At("m1"), "1.1.0")
 
-		// The staged binary is a script, which counts as an earlier library version.
-		wantInPlan(c, upgrade.CheckOptions{}, "no trial as the leader, because it has an earlier version")
+		wantInPlan(c, upgrade.CheckOptions{}, "only after 1.1.0 has passed a trial as the leader")
 
 		wantInPlan(c, upgrade.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
 

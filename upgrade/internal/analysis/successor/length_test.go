@@ -93,22 +93,3 @@ func TestLongerMinHealthyNeverShortensTrials(t *testing.T) {
 		})
 	}
 }
-
-// Members with a short MinHealthy ask for short trials in journal and baseline, as older library versions do whenever
-// MinHealthy is set.
-func TestRulesOfTheRunKeepTrialsLong(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	shortExceptOnM3 := func(c *upgrade.Config) {
-		if c.Cluster.Self() != "m3" {
-			c.MinHealthy = 3 * time.Second
-		}
-	}
-
-	InBubble(t, "started by the only member with the default", func(t *testing.T) {
-		c := NewReplicated(t, App{Request: everyMemberServes, Edit: shortExceptOnM3}, "m1", "m2", "m3")
-
-		c.Start("m3", upgrade.StartOptions{})
-
-		wantTrials(t, c, time.Minute, time.Minute)
-	})
-}

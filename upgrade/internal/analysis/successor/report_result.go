@@ -111,7 +111,7 @@ func reportLeaderFailures(standing *tracking.Standing, bake *journal.Bake) {
 		standing.LeaderFailure = asLeader.Failure
 	}
 
-	// A crash in the snapshot trial is reported as a leader's failure, for which every library version rolls back.
+	// A crash in the snapshot trial is reported as a leader's failure, which causes a rollback.
 	if bake.Snapshot.Crashed {
 		standing.Run = bake.Snapshot.Run
 		standing.LeaderFailure = "crashed while it took a snapshot"

@@ -194,17 +194,6 @@ func (s *Set) deleteKept() error {
 	return swap.DropVersions(s.files, func(binfile.Version) bool { return false })
 }
 
-// Unobserved returns the kept versions that are not known to observe a rollback to them.
-func (s *Set) Unobserved() (versions []string) {
-	j := s.started.Journal.Now()
-	for _, kept := range s.OnDisk() {
-		if kept != s.started.Identity.Version && j.Observer(kept) == nil {
-			versions = append(versions, kept)
-		}
-	}
-	return versions
-}
-
 // whileIdle calls f with exclusive access to the binaries. It skips f and returns nil if a turn is in progress.
 func (s *Set) whileIdle(f func() error) error {
 	defer s.Reserve()()

@@ -12,7 +12,7 @@ import (
 
 // A Version identifies a binary that is kept beyond the next swap. It consists of the version name and a prefix of the
 // digest, since two builds may have the same name. Both are encoded in the file name. There is no separate index, which
-// could disagree with the files or lose entries under older library versions.
+// could disagree with the files.
 type Version struct {
 	Name string
 	sum  string

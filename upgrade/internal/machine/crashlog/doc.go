@@ -5,7 +5,7 @@
 //	tail_linux.go              reading them from another process, for a command whose server has exited
 //	lines.go                   selecting, cleaning and limiting lines
 //	catch_panics_and_exits.go  how an observed process has exited
-//	legacy.go                  a probe's output in the text of a check, in the format of older library versions
+//	output_in_check.go         a probe's output in the text of a check
 //	last_output_in_memory.go   the lines in memory, for the status
 //
 // # Finding the lines

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
@@ -43,14 +42,11 @@ type extent struct {
 	Size   int64  `json:"size"`
 }
 
-// Create creates the file that will locate the new binary's log output if it fails. Call it before the binary next is
-// installed. It creates none for a binary with an older library version, which would never remove it.
-func (t Trace) Create(next features.Binary) {
+// Create creates the file that will locate the new binary's log output if it fails. Call it before that binary is
+// installed.
+func (t Trace) Create() {
 	t.Remove()
 	if !supported {
-		return
-	}
-	if usesTrace, _ := next.Supports(features.OutputTrace); !usesTrace {
 		return
 	}
 

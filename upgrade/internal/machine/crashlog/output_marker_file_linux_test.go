@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
@@ -53,7 +52,7 @@ func traceIn(dir string) Trace {
 // live creates a trace, and runs a process through the steps with a file for its standard output.
 func live(t *testing.T, steps ...string) (dir string) {
 	dir = t.TempDir()
-	traceIn(dir).Create(features.Binary{Path: os.Args[0]})
+	traceIn(dir).Create()
 	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		t.Fatal(err)
@@ -94,13 +93,5 @@ func TestTraceOfAnotherRunDoesNotCount(t *testing.T) {
 	trace.Run = "r2"
 	if trace.Read(t.Context()) != nil {
 		t.Error("the panic of r1 is told of r2")
-	}
-}
-
-func TestEarlierVersionGetsNoTrace(t *testing.T) {
-	trace := traceIn(t.TempDir())
-	trace.Create(features.Binary{Path: "/bin/sh"})
-	if _, err := os.Stat(binfile.OutputPath(trace.Program)); err == nil {
-		t.Error("a file was made that the next program would not remove")
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/deferred"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/steady"
@@ -49,8 +48,7 @@ type Started struct {
 	Files      FileLock    // held while the files next to the binary change
 	Privileges *Privileges // capabilities at Boot; nil if unknown
 	Gate       Gate
-	Probes     features.Probes // the features of the binaries that this process has probed
-	Clock      *steady.Clock   // for the safety times of this process
+	Clock      *steady.Clock // for the safety times of this process
 
 	Start        startup.Start // how the process was started
 	waits        string        // value of WaitsEnv, set by the old process of a hand-over
@@ -200,6 +198,9 @@ func (s *Started) BootAs(p binfile.Program) error {
 		}
 
 	case journal.StartRollsBack:
+		if installedByOlderLibrary(&state) {
+			s.Excuse()
+		}
 		err := s.restoreAndRestart(s.failureOf(state, whyUnfit)) // returns only on failure
 		s.Stuck = err.Error()
 		return err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
@@ -53,10 +54,15 @@ func (p *Privileges) lacks(expected capabilities.Set) capabilities.Set {
 	return attainable &^ p.Permitted
 }
 
-// selfCheck checks this process as the new binary of j. If it reports a different version than in its probe or has
-// lost capabilities, selfCheck describes that in a phrase that follows the version in a message. Otherwise it returns
-// "".
+// selfCheck checks this process as the new binary of j. If a library that is too old has installed it, or it reports a
+// different version than in its probe, or has lost capabilities, selfCheck describes that in a phrase that follows the
+// version in a message. Otherwise it returns "".
 func (s *Started) selfCheck(j journal.Journal) string {
+	// The older library has not asked, so this refusal does not depend on automatic rollback being enabled.
+	if installedByOlderLibrary(&j) {
+		return features.InstallOldestFirst("cannot replace " + j.OldVersion + ", which")
+	}
+
 	if j.Guard == nil {
 		return ""
 	}

@@ -126,6 +126,7 @@ func installVersion2(t *testing.T, old *Started) error {
 		j.Run = "R"
 		j.Old = archive.DigestOf([]byte("old"))
 		j.OldVersion = "1"
+		j.NoteObserver("1", nil)
 		j.New = archive.DigestOf([]byte("new"))
 		j.NewVersion = "2"
 		j.Guard = &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: time.Hour}

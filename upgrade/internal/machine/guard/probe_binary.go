@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/subprocess"
@@ -47,7 +46,7 @@ type Settings struct {
 }
 
 // AnswerProbe reports this binary's identity and exits, if the process was started as a probe. Otherwise it does
-// nothing. settings may be nil. supported are the names of the optional features that this library version supports.
+// nothing. settings may be nil. supported lists the features of this library version.
 func AnswerProbe(id Identity, settings func() Settings, supported ...string) {
 	if question := startup.Getenv(probeEnv); question != "" {
 		var known Settings
@@ -93,18 +92,13 @@ func answer(id Identity, settings Settings, question string, supported ...string
 // without arguments. A compressed binary is not recognized.
 func CanAnswer(r io.Reader) (bool, error) {
 	open := func() (io.ReadCloser, error) { return io.NopCloser(r), nil }
-	return features.Binary{Open: open}.Supports(features.Probe)
+	return features.Binary{Open: open}.AnswersProbe()
 }
 
 // fileCanAnswer is like CanAnswer for the file at path. It returns false if that cannot be read.
 func fileCanAnswer(path string) bool {
-	found, _ := features.Binary{Path: path}.Supports(features.Probe)
+	found, _ := features.Binary{Path: path}.AnswersProbe()
 	return found
-}
-
-// Binary returns the file at path, to ask about its features. digest may be "" if it is not known.
-func (s *Started) Binary(path string, digest archive.Digest) features.Binary {
-	return features.Binary{Path: path, Digest: string(digest), Probes: &s.Probes}
 }
 
 // AskAsServer probes the binary at path like [Ask], but with the server's environment, which its loader and init
@@ -130,26 +124,14 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 	return a, err
 }
 
-// Ask probes b like [AskAsServer], and remembers its features for [features.Binary.Supports].
-func (s *Started) Ask(ctx context.Context, b features.Binary, limit time.Duration) (Answer, error) {
-	a, err := AskAsServer(ctx, s.Start, b.Path, limit)
-	if err != nil {
-		return a, err
-	}
-
-	b.Remember(a.Features)
-	return a, nil
-}
-
 // AskInstalled probes the file at the path of the running binary, and checks that it could take that binary's place.
-// Nobody has verified the file, so it is not started if it would take the probe for an ordinary start. digest is that
-// of the file.
-func AskInstalled(ctx context.Context, s *Started, digest archive.Digest, limit time.Duration) (api.Answer, error) {
+// Nobody has verified the file, so it is not started if it would take the probe for an ordinary start.
+func AskInstalled(ctx context.Context, s *Started, limit time.Duration) (api.Answer, error) {
 	if !fileCanAnswer(s.Program.Path) {
 		return api.Answer{}, errors.New("it is incomplete, compressed, or built without this library")
 	}
 
-	a, err := s.Ask(ctx, s.Binary(s.Program.Path, digest), limit)
+	a, err := AskAsServer(ctx, s.Start, s.Program.Path, limit)
 	if err == nil {
 		err = matches(a.Answer, "it", "", s.Identity.Product, "", s.Identity.Variant)
 	}

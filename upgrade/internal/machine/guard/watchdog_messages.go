@@ -29,7 +29,7 @@ const (
 )
 
 // The watchdog sends replyReady when it has started. Once the server has reached Boot, it sends ReplyHolds and a line
-// with the inodes of its sockets, which older library versions ignore.
+// with the inodes of its sockets.
 const (
 	replyReady = '.'
 	ReplyHolds = 'h'

@@ -347,7 +347,7 @@ func oppositeRollback(target RollbackTarget) *RollbackTarget {
 // Executable returns the built-in Replacer, which installs and restores the binary p together with the extra files
 // (companions) that the current turn replaces.
 func (j Journal) Executable(p binfile.Program) *swap.Executable {
-	executable := &swap.Executable{Program: p}
+	executable := &swap.Executable{Program: p, Companions: j.Companions}
 	if j.Guard != nil {
 		executable.Companions = j.Guard.Companions
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
@@ -33,6 +34,24 @@ func (p Machine) newBinaryStarts(ctx context.Context) finding {
 				"processor level). Then upgrade with the new archive.", p.Platform), "")
 	}
 	return passes("it started as a probe and answered")
+}
+
+// libraryVersion checks that the library of the probed binary is not too old.
+func (p Machine) libraryVersion(context.Context) finding {
+	if p.Library == nil {
+		return finding{Result: omitted}
+	}
+	number, probed := p.Library()
+	if !probed || !features.TooOld(number) {
+		return finding{Result: omitted}
+	}
+
+	if p.rollsBack() {
+		return fails("The rollback target's library is too old.", features.InstallOldestFirst("it"),
+			"Install a fixed release. If that is not possible, put-back restores a kept binary on this machine.", "")
+	}
+	return fails("The new binary's library is too old.", features.InstallOldestFirst("it"),
+		"Build the release with a newer library.", "")
 }
 
 // nextUpgrade checks that the new binary could itself be upgraded later, as far as its probe shows.

@@ -83,6 +83,8 @@ func (p Machine) list() []prereq {
 			why: "an existing problem would be mistaken for a failure of the new binary", run: p.serverReady},
 		{id: Starts, severity: api.Blocker, limit: -1, title: "The new binary starts on this machine.",
 			why: "a binary that does not start would leave the member down until it is rolled back", run: p.newBinaryStarts},
+		{id: api.CheckLibrary, severity: api.Blocker, limit: -1, title: "The new binary's library is recent enough.",
+			why: "this version cannot hand its work to a much older one", run: p.libraryVersion},
 		{id: NextUpgrade, severity: api.Blocker, skippable: true, limit: -1, title: "The new binary can be upgraded.",
 			why: "a binary that cannot take the next release has to be replaced manually", run: p.nextUpgrade},
 	}

@@ -89,6 +89,9 @@ type Machine struct {
 	Ready func(context.Context) error // checks that the server is healthy; nil omits that check
 	Probe func(context.Context) error // briefly starts the new binary; nil if nothing may be started
 
+	// Library returns the library version that the probed binary has stated. It may be nil.
+	Library func() (number string, probed bool)
+
 	// DeadEnd returns why the probed binary could not be upgraded in turn, or "" if no reason is known. It may be nil.
 	DeadEnd func(context.Context) string
 
@@ -339,9 +342,14 @@ func Refuse(checks []api.Check) error {
 	if first.Fix.Command != "" {
 		remedy = strings.TrimSpace(remedy + " Run: " + first.Fix.Command)
 	}
+
+	reason := reasons.PrerequisiteFailed
+	if first.ID == api.CheckLibrary {
+		reason = reasons.EarlierVersion
+	}
 	return &api.Refusal{
 		Kind:    api.NotReady,
-		Reason:  reasons.PrerequisiteFailed,
+		Reason:  reason,
 		Message: what,
 		Remedy:  remedy,
 		Member:  first.Member,

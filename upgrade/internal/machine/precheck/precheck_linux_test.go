@@ -224,6 +224,11 @@ func failingPrereqs() map[string]failing {
 			p.Release.Files = append(p.Release.Files, archive.File{Name: "bin/linux/amd64/provctl", Platform: p.Platform})
 			return p
 		}},
+		"library-version": {seen: "install a release built with 0.7.0 first", make: func(t *testing.T) Machine {
+			p := healthyMachine(t)
+			p.Library = func() (string, bool) { return "", true }
+			return p
+		}},
 		"next-upgrade": {seen: "it has a wrong key", make: func(t *testing.T) Machine {
 			p := healthyMachine(t)
 			p.DeadEnd = func(context.Context) string { return "has a wrong key" }

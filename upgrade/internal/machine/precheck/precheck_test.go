@@ -94,8 +94,9 @@ func TestPrereqsOfHealthyMemberPass(t *testing.T) {
 	p := healthyMachine(t)
 	before := prereqListing(t, p.Program.Dir())
 	checks := p.Run(t.Context())
-	// upgrades-enabled, data-hook, archive-files and next-upgrade have found nothing; failed-start was not requested.
-	if want := len(p.list()) - 5; len(checks) != want {
+	// upgrades-enabled, data-hook, archive-files, library-version and next-upgrade have found nothing, and failed-start
+	// was not requested.
+	if want := len(p.list()) - 6; len(checks) != want {
 		t.Errorf("%d checks, want %d", len(checks), want)
 	}
 	for _, c := range checks {

@@ -43,7 +43,8 @@ func TestEveryCheckIsKnown(t *testing.T) {
 	for _, k := range otherChecks {
 		listed = append(listed, k.id)
 	}
-	listed = append(listed, api.CheckNextStart, api.CheckDataHook) // machine checks, declared in api for the commands
+	// These checks of a machine are declared in api for the commands.
+	listed = append(listed, api.CheckNextStart, api.CheckDataHook, api.CheckLibrary)
 	slices.Sort(declared)
 	slices.Sort(listed)
 	if len(declared) == 0 || !slices.Equal(declared, listed) {

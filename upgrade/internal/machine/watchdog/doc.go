@@ -60,7 +60,7 @@
 //
 // # In the observation
 //
-// The accepted binary starts its own watchdog, since the trial's may have an older library version. This watchdog exits
+// The accepted binary starts its own watchdog, since the trial's is a process of the previous binary. This watchdog exits
 // when the journal shows that the observation is over. If the server crashes, it counts that and execs the installed
 // binary, after a rollback if one is due. Outside a bake time, a clean exit is no crash. The watchdog kills a server
 // that has announced heartbeats and then sends none for ConfirmTimeout.
@@ -84,7 +84,7 @@
 // A socket held by the watchdog keeps its address in use, so the watchdog closes
 //
 //   - each socket that the new binary has closed. That binary reports them, because another process may be unable to
-//     inspect one with capabilities. For older library versions, the watchdog reads /proc. If neither works, all
+//     inspect one with capabilities. Before its Boot, the watchdog reads /proc. If neither works, all
 //     sockets are closed at Boot;
 //   - each socket that a restarted or restored binary has not inherited, before its Boot returns;
 //   - all sockets before a requested stop: AskedToEnd returns only when the watchdog has exited. Between Probe and Boot

@@ -199,7 +199,7 @@ func (s *heldSockets) reportClosed(next *guard.Link) {
 const maxUnseen = 10
 
 // releaseClosed closes the watchdog's copies of the sockets that the new binary has closed. It finds those by
-// inspecting the server, because older library versions do not report them.
+// inspecting the server, which reports them only once it has reached Boot.
 func (w *watchdog) releaseClosed() {
 	copies := w.lent
 

@@ -59,7 +59,7 @@ type deliveryRetry struct {
 // schedules the next round in retry.
 func (n *Notifier) deliveryRound(ctx context.Context, seen *observation, retry *deliveryRetry) {
 	if seen.leads && seen.notified != "" {
-		// The run records that its result was already delivered, perhaps by an older library version.
+		// The run records that its result was already delivered, perhaps by another coordinator.
 		n.outbox.remove(seen.notified)
 	}
 

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	installationKey = "installation" // key in the record; older library versions ignore it
+	installationKey = "installation" // key in the record
 	lookupTimeout   = 2 * time.Second
 )
 

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	recordKey  = "outbox" // older library versions ignore this key
-	maxPending = 40       // messages; with the longest texts they still fit into a value
-	maxSeen    = 256      // IDs
+	recordKey  = "outbox"
+	maxPending = 40  // messages; with the longest texts they still fit into a value
+	maxSeen    = 256 // IDs
 )
 
 // A message is a notification for either the Ended or the Notify hook.

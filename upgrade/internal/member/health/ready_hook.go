@@ -19,8 +19,7 @@ import (
 
 const MaxAge = 500 * time.Millisecond // how long the result of the Ready hook is cached
 
-// ErrTimedOut is wrapped by the error for a Ready hook that has not returned in time. Members with an older library
-// version recognize this text, so it must not change.
+// ErrTimedOut is wrapped by the error for a Ready hook that has not returned in time.
 var ErrTimedOut = errors.New("its readiness check has not answered")
 
 // A Config holds the hook and components that a Monitor uses.

@@ -47,7 +47,7 @@ func (o *Others) Check(ctx context.Context, v *decide.View, opt api.CheckOptions
 
 		report, err := check(m)
 		if err != nil {
-			// Fall back to the member's readiness, which every library version reports.
+			// Fall back to the member's readiness, which its report shows.
 			results[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip)
 			whyUnchecked[i] = describeCheckFailure(err)
 			return
@@ -66,14 +66,10 @@ func (o *Others) Check(ctx context.Context, v *decide.View, opt api.CheckOptions
 
 // describeCheckFailure explains why a member has no check results. The text follows the ID of that member.
 func describeCheckFailure(err error) string {
-	switch {
-	case errors.Is(err, errOlderLibrary):
-		return err.Error()
-	case errors.Is(err, context.DeadlineExceeded):
+	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Sprintf("has not reported its check results within %v", checkTimeout)
-	default:
-		return "has not reported its check results: " + err.Error()
 	}
+	return "has not reported its check results: " + err.Error()
 }
 
 // checkOne asks m to check its machine, and retries while m is busy with other checks.
@@ -134,7 +130,7 @@ func (o *Others) awaitReadiness(ctx context.Context, m cluster.Member) (api.Peer
 		report, err := o.client.Report(ask, m)
 		cancel()
 
-		hookPending := err == nil && !report.Ready && readyTimedOut(&report)
+		hookPending := err == nil && !report.Ready && report.ReadyTimedOut
 		if !hookPending || wait.For(ctx, health.MaxAge/2) != nil {
 			return report, err
 		}

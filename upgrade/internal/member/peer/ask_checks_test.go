@@ -69,8 +69,8 @@ func TestCheckAsksEveryMember(t *testing.T) {
 	})
 }
 
-// withOlderLibrary makes the server at addr respond like a library version without the check route.
-func withOlderLibrary(addr string) func(*http.Request, *http.Response) {
+// withoutCheckRoute makes the server at addr respond as if it had no route for checks.
+func withoutCheckRoute(addr string) func(*http.Request, *http.Response) {
 	return func(r *http.Request, resp *http.Response) {
 		if strings.HasSuffix(r.URL.Path, "/peer/check") && "http://"+r.URL.Host == addr {
 			resp.Body.Close()
@@ -79,8 +79,8 @@ func withOlderLibrary(addr string) func(*http.Request, *http.Response) {
 	}
 }
 
-// A member with an older library version is named, but does not fail the check.
-func TestCheckAmongVersions(t *testing.T) {
+// A member that gives no results is named, but does not fail the check.
+func TestCheckNamesAMemberWithoutResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := CrowdWith(t, func(id string, c *upgrade.Config) {
 			if id == "m3" {
@@ -88,14 +88,14 @@ func TestCheckAmongVersions(t *testing.T) {
 			}
 		}, "m1", "m2", "m3")
 		m1 := c.Members["m1"]
-		m1.Wire.Set(nil, withOlderLibrary(c.Members["m3"].Srv.URL))
+		m1.Wire.Set(nil, withoutCheckRoute(c.Members["m3"].Srv.URL))
 		r, err := m1.Check(t.Context(), upgrade.CheckOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		k := CheckOf(r.Checks, "", "members-own")
 		if k.Result != upgrade.NotRun || !strings.HasPrefix(k.Title, "m3 runs its checks") ||
-			k.Seen != "m3 runs an earlier version, which does not support this request" {
+			!strings.HasPrefix(k.Seen, "m3 has not reported its check results") {
 			t.Errorf("%+v", k)
 		}
 		if CheckOf(r.Checks, "m2", "binary-path").Result != upgrade.Pass || CheckOf(r.Checks, "m3", "binary-path").ID != "" {

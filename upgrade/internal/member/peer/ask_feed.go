@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -34,36 +32,20 @@ func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.
 	return f, nil
 }
 
-// RequireFeed checks the other members before the update policy p is stored. It returns a refusal if one does not
-// respond or cannot read the record, or has a library version that would ignore p as the leader.
-func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolicy) error {
+// RequireFeed checks the other members before an update policy is stored, and refuses as [Others.RequireAnswer] does.
+func (o *Others) RequireFeed(ctx context.Context, v decide.View) error {
 	const needBytes = 0 // a policy needs no space for an archive
-	if err := o.RequireAnswer(ctx, v, needBytes); err != nil {
-		if refusal := new(api.Refusal); errors.As(err, &refusal) && refusal.Reason == reasons.MemberUnhealthy {
-			// The usual remedy offers to exclude the member, which a policy cannot do.
-			refusal.Remedy = "bring it back, or remove it from the cluster"
-		}
-		return err
-	}
+	err := o.RequireAnswer(ctx, v, needBytes)
 
-	feature := features.Feed
-	ignored := "the policy"
-	if p.RetryRolledBack {
-		feature = features.Retry
-		ignored = "--retry-rolled-back"
-	}
-	for _, a := range o.reports(ctx, v.Members) {
-		if slices.Contains(a.report.Features, feature) {
-			continue
-		}
-		id := string(a.member.ID)
-		return &api.Refusal{
-			Kind:    api.Unsupported,
-			Reason:  reasons.EarlierVersion,
-			Member:  id,
-			Message: id + " has an earlier version of the library, which would ignore " + ignored + " as the leader",
-			Remedy:  "upgrade all members first, with latest or an archive",
+	// The usual remedies offer to exclude the member, which a policy cannot do.
+	var refusal *api.Refusal
+	if errors.As(err, &refusal) {
+		switch refusal.Reason {
+		case reasons.MemberUnhealthy:
+			refusal.Remedy = "bring it back, or remove it from the cluster"
+		case reasons.EarlierVersion:
+			refusal.Remedy = "install a newer release on it manually, or remove it from the cluster"
 		}
 	}
-	return nil
+	return err
 }

@@ -62,9 +62,8 @@ type Reply struct {
 
 	Objection *Objection `json:"objection,omitempty"` // see Question.Restart
 
-	Member  cluster.Member `json:"-"`
-	Unknown bool           `json:"-"` // the member does not support questions; only Boot and Version are set
-	Err     error          `json:"-"` // why there is no answer
+	Member cluster.Member `json:"-"`
+	Err    error          `json:"-"` // why there is no answer
 }
 
 // Stopping reports whether the member has refused the question because it is shutting down.
@@ -89,8 +88,7 @@ func (o *Others) Question(ctx context.Context, members []cluster.Member, q Quest
 	return slices.DeleteFunc(all, func(r Reply) bool { return r.Member.ID == "" })
 }
 
-// question sends q to m. If m has an older library version without that route, the Reply is built from its report and
-// marked Unknown.
+// question sends q to m.
 func (p Client) question(ctx context.Context, m cluster.Member, q Question) (r Reply, err error) {
 	body, err := json.Marshal(q)
 	if err != nil {
@@ -98,10 +96,6 @@ func (p Client) question(ctx context.Context, m cluster.Member, q Question) (r R
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
 	resp, err := p.do(ctx, http.MethodPost, m, "question", bytes.NewReader(body), header)
-	if refusedAs(err, api.NotFound) {
-		report, err := p.report(ctx, m)
-		return Reply{Boot: report.Boot, Version: report.Version, Unknown: true}, err
-	}
 	if err != nil {
 		return r, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
@@ -47,6 +48,18 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 	return answers
 }
 
+// Libraries asks the healthy ones among the members ids for their library versions, and notes them in v. A fleet needs
+// no request, because its reports in the record are always current.
+func (o *Others) Libraries(ctx context.Context, v *decide.View, ids []string) {
+	if v.Fleet || !o.HasClient() {
+		return
+	}
+	ask := slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
+		return !m.Healthy || !slices.Contains(ids, string(m.ID))
+	})
+	noteLibraries(v, slices.Collect(maps.Values(o.Ask(ctx, ask))))
+}
+
 // noteLibraries stores in v the library versions of the members that have given answers. It replaces the map, which
 // other views may share.
 func noteLibraries(v *decide.View, answers []api.PeerReport) {
@@ -54,7 +67,7 @@ func noteLibraries(v *decide.View, answers []api.PeerReport) {
 	maps.Copy(libraries, v.Libraries)
 	for i := range answers {
 		if answer := &answers[i]; answer.Member != "" {
-			libraries[answer.Member] = libraryOf(answer)
+			libraries[answer.Member] = features.LibraryOf(answer.Features...)
 		}
 	}
 	v.Libraries = libraries
@@ -107,7 +120,7 @@ func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]
 		ids = append(ids, o.self)
 	}
 	for id, a := range answers {
-		if a.Trouble != "" && !readyTimedOut(&a) {
+		if a.Trouble != "" && !a.ReadyTimedOut {
 			ids = append(ids, id)
 		}
 	}

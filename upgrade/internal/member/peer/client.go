@@ -75,9 +75,6 @@ func (p Client) report(ctx context.Context, m cluster.Member) (api.PeerReport, e
 	return r, nil
 }
 
-// errOlderLibrary means that a member's library version does not support the request.
-var errOlderLibrary = errors.New("runs an earlier version, which does not support this request")
-
 // Check asks m to run the pre-upgrade checks on its machine.
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
 	var report api.CheckReport
@@ -94,9 +91,6 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	}
 
 	resp, err := p.do(ctx, http.MethodPost, m, "check?"+checkQuery(opt).Encode(), body, header)
-	if refusedAs(err, api.NotFound) {
-		return report, errOlderLibrary
-	}
 	if err != nil {
 		return report, err
 	}
@@ -104,9 +98,6 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&report); err != nil {
 		return report, fmt.Errorf("upgrade: %s: its checks: %w", nameAndAddr(m), err)
-	}
-	if opt.Installed && !report.Installed { // the member has ignored the option, and checked an upgrade
-		return api.CheckReport{}, errOlderLibrary
 	}
 
 	// Don't trust the member IDs in the response.
@@ -118,16 +109,7 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 
 // checkQuery encodes opt as the query of a check request.
 func checkQuery(opt api.CheckOptions) url.Values {
-	query := url.Values{}
-	for _, id := range opt.Skip {
-		switch id {
-		case api.CheckCanary, api.CheckResponseContent, api.CheckLeaderTrial, api.CheckSnapshotTrial:
-			// Trials are not checks of a machine, and older library versions refuse an unknown ID.
-		default:
-			query.Add("skip", id)
-		}
-	}
-
+	query := url.Values{"skip": opt.Skip}
 	if opt.Probe {
 		query.Set("probe", "1")
 	}
@@ -141,16 +123,6 @@ func checkQuery(opt api.CheckOptions) url.Values {
 		query.Set("restore-data", "1")
 	}
 	return query
-}
-
-// hasCheckRoute reports whether m may serve the HTTP endpoint for pre-upgrade checks, which older library versions
-// lack. It returns false only if m responds with 404.
-func (p Client) hasCheckRoute(ctx context.Context, m cluster.Member) bool {
-	resp, err := p.do(ctx, http.MethodGet, m, "check", nil, nil)
-	if err == nil {
-		_ = resp.Body.Close()
-	}
-	return !refusedAs(err, api.NotFound)
 }
 
 // Nudge makes m read the record again.

@@ -19,7 +19,6 @@
 //	ask_output.go                        the last output of a binary that failed on another member
 //	ask_failing_route.go                 the worst route in another member's canary analysis
 //	cached_leader.go                     the leader that this member reports to others
-//	legacy.go                            reading the reports of older library versions
 //
 // # Rules
 //
@@ -28,8 +27,6 @@
 //   - In a cluster of more than ten members, the coordinator nudges a member that gets its turn: it asks that member to
 //     reread the record. A nudge grants no permission and may be lost; the member then finds its turn at its next poll.
 //   - A download is one stream. If it breaks, it resumes at the same offset from another member.
-//   - An older library version may not support a check request. That member then runs its checks once the run has
-//     begun, before any member is changed.
 //
 // # When the record cannot be read
 //

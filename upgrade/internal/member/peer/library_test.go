@@ -12,21 +12,20 @@ import (
 
 // The record has the report of a current process, but the member has been rolled back since.
 func TestAnswerReplacesTheLibraryVersion(t *testing.T) {
-	const third = `"features":["pause-after","rollback-check","feed","bake","waves"]`
+	const oldest = `"features":["waves","leaderlast(0.7.0)"]`
 	tests := []struct {
 		name    string
 		healthy bool
 		fields  string
 		want    string
 	}{
-		{name: "it lists features", healthy: true, fields: third, want: "0.3.0"},
-		{name: "it lists none", healthy: true, fields: `"ready":true`, want: features.BeforeFeatures},
-		{name: "it reports only its free space", healthy: true, fields: `"room":{"free":1}`, want: "0.2.0"},
-		{name: "it has just come back", healthy: false, fields: third + `,"ready":true`, want: "0.3.0"},
-		{name: "it is cut off in its trial", healthy: false, fields: third + `,"on_trial":true`, want: "0.3.0"},
+		{name: "it states a number", healthy: true, fields: oldest, want: "0.7.0"},
+		{name: "it states none", healthy: true, fields: `"features":["waves"]`, want: ""},
+		{name: "it has just come back", healthy: false, fields: oldest + `,"ready":true`, want: "0.7.0"},
+		{name: "it is cut off in its trial", healthy: false, fields: oldest + `,"on_trial":true`, want: "0.7.0"},
 	}
 	for _, test := range tests {
-		v := pair(tracking.Report{Boot: "b", Features: features.OfMembers(), FeaturesOf: "b"})
+		v := pair(tracking.Report{Boot: "b", Features: []string{features.Label}, FeaturesOf: "b"})
 		v.Members[1].Healthy = test.healthy
 		others := askingM2(func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, `{"member":"m2","boot":"c",`+test.fields+`}`)
@@ -45,7 +44,7 @@ func TestAnswerReplacesTheLibraryVersion(t *testing.T) {
 }
 
 func TestLibraryVersionOfAMemberThatWasNotAsked(t *testing.T) {
-	current := features.OfMembers()
+	current := []string{features.Label}
 	tests := []struct {
 		name   string
 		report tracking.Report
@@ -60,7 +59,7 @@ func TestLibraryVersionOfAMemberThatWasNotAsked(t *testing.T) {
 		{
 			name:   "a list that an older binary has preserved",
 			report: tracking.Report{Boot: "c", Features: current, FeaturesOf: "b"},
-			want:   features.BeforeFeatures,
+			want:   "",
 		},
 	}
 	for _, test := range tests {

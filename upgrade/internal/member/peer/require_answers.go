@@ -17,8 +17,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// RequireAnswer returns a refusal unless every other member of v responds, supports the format of the record, and has
-// need bytes free for an archive. Callers check this before they write to the record.
+// RequireAnswer returns a refusal unless every other member of v responds, supports the format of the record, has a
+// library that is recent enough, and has need bytes free for an archive. Callers check this before they write to the
+// record.
 func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) error {
 	if v.Standalone() || v.Fleet { // a fleet continues without unreachable members
 		return nil
@@ -76,6 +77,12 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 				"supports upgrades, or a new record format, must be rolled out manually",
 		}
 	}
+
+	for _, a := range answers {
+		if features.TooOld(features.LibraryOf(a.report.Features...)) {
+			return decide.RefuseOlderMember(a.report.Member, a.report.Version)
+		}
+	}
 	return requireSpace(answers, need)
 }
 
@@ -95,7 +102,7 @@ func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []
 		case a.err == nil:
 			reports = append(reports, a.report)
 		case refusedAs(a.err, api.NotFound): // the member lacks the library, so its report lists no features
-			reports = append(reports, api.PeerReport{Member: id, Version: "an earlier version"})
+			reports = append(reports, api.PeerReport{Member: id, Version: "an unknown version"})
 		case a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
 			// The member is still in the cluster, and only its certificate has expired. Do not refuse the restart,
 			// which may load a renewed one.
@@ -138,23 +145,4 @@ func requireSpace(answers []answer, need int64) error {
 		Message: fmt.Sprintf("the archive needs %s on every member, and %s; nothing was kept",
 			humanize.Bytes(need), strings.Join(lacking, ", ")),
 		Remedy: "free space there, or remove unneeded files from the archive; then send it again"}
-}
-
-// RequirePauseAfter returns a refusal if another member's library version cannot pause a run after a given number of
-// members (StartOptions.PauseAfter). As the leader, that member would ignore the option.
-func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	for _, m := range v.Members {
-		if string(m.ID) == o.self || !o.HasClient() || v.Supports(string(m.ID), features.PauseAfter) {
-			continue
-		}
-		if o.client.hasCheckRoute(ctx, m) { // the route was added with that option, before features were reported
-			continue
-		}
-		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: string(m.ID),
-			Message: string(m.ID) + " runs an earlier version, which would not pause automatically",
-			Remedy:  "start the upgrade without that option, and pause it manually"}
-	}
-	return nil
 }

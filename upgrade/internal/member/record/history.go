@@ -67,8 +67,8 @@ func (r *Record) markResultHandled(key string) {
 	r.inHistory = key
 }
 
-// merge returns h with the result e added. If h already has an entry for that run, perhaps from an older library
-// version, merge fills in its missing notes and aborted work.
+// merge returns h with the result e added. If h already has an entry for that run, merge fills in its missing notes and
+// aborted work.
 func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed bool) {
 	i := slices.IndexFunc(h.Runs, func(old tracking.Ending) bool { return old.ID == e.ID })
 	if i < 0 {

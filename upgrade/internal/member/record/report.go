@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 )
 
 // EditReport applies edit to this member's report and writes it, unless edit fails. Only this member writes that key,
@@ -19,6 +20,7 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 	if err := edit(&report); err != nil {
 		return err
 	}
+	compat.Report(&report)
 	data, err := report.Encode()
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -89,6 +90,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	r.preserveOutgoingRun(ctx, &old, &next)
 
 	v.CarryAlarm(&next)
+	compat.Run(&next)
 	next.Rev = old.Rev + 1
 	if r.c.Fleet != nil {
 		next.Fleet.Outcomes = decide.NextOutcomes(old, next)

@@ -67,7 +67,6 @@
 //	checks_that_block.go            the checks that block an automatic update
 //	stop_if_withdrawn.go            stopping an automatic run that the policy or the feed no longer permits
 //	notices.go                      notifying the application
-//	legacy.go                       reading the reports of older library versions
 //
 // The tests with complete members are in the directory scenariotest.
 package autoupdate

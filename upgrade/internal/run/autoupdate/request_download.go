@@ -179,6 +179,7 @@ func (f *Follower) checkJob(ctx context.Context, s *survey, download job) error 
 	if err := s.checkConflict(download); err != nil {
 		return err
 	}
+	f.c.Peers.Libraries(ctx, &s.view, download.Forget)
 	if err := s.view.CheckExcludable(download.Forget); err != nil {
 		return err
 	}

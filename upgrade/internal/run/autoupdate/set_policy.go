@@ -89,11 +89,15 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 		return p, err
 	}
 
-	// The members must answer and support the feed before the first policy, and before any that downloads. Other
-	// policies need no check, so that an operator can turn automatic updates off while a member is down.
+	// The members must answer before the first policy, and before any that downloads. Other policies need no check, so
+	// that an operator can turn automatic updates off while a member is down or too old.
 	firstPolicy := s.shared.rev == ""
 	if autoDownloads(p) || firstPolicy {
-		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {
+		members := s.view
+		if !autoDownloads(p) {
+			members = members.Without(members.WithOlderLibraries(nil))
+		}
+		if err := f.c.Peers.RequireFeed(ctx, members); err != nil {
 			return p, err
 		}
 	}
@@ -143,7 +147,7 @@ func (f *Follower) normalizePolicy(p api.FeedPolicy) (api.FeedPolicy, error) {
 func (s *sharedState) encodePolicy(p api.FeedPolicy) {
 	s.Settings = rollout.WithUnused(p, s.settings())
 
-	// Older library versions cannot read a policy with these two options, so each is stored beside it.
+	// These two options are stored beside the policy: see sharedState.
 	stored := p
 	stored.RetryRolledBack = false
 	stored.Rollout.FetchByWave = false

@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// recordKey is the key of sharedState in the record. Older library versions ignore it.
+// recordKey is the key of sharedState in the record.
 const recordKey = "feed"
 
 // sharedState is the state of automatic updates in the record. Unknown fields are preserved.
@@ -27,16 +27,14 @@ type sharedState struct {
 	Tried    map[string]string `json:"tried"` // facts.tried, stored because the history is bounded
 	Download *job              `json:"download"`
 
-	Attempts map[string]attempts `json:"attempts"` // by version; older library versions use only Tried
+	Attempts map[string]attempts `json:"attempts"` // by version
 
-	// RetryPolicy equals Policy if RetryRolledBack is set. The option is not stored inside Policy, because an older
-	// library version could not read that after a rollback, and would turn automatic updates off. If such a version
-	// sets a different policy, the option is thereby cleared.
+	// RetryPolicy equals Policy if RetryRolledBack is set. The stored format keeps that option outside Policy.
 	RetryPolicy json.RawMessage `json:"retry_policy"`
 	FetchPolicy json.RawMessage `json:"fetch_policy"` // the same for Rollout.FetchByWave
 
 	// Settings is the policy with the settings that its mode does not use, which are kept for a later mode that does.
-	// An older library version may have replaced Policy since, so read it through settings.
+	// Library version 0.7.0 may have replaced Policy since, so read it through settings.
 	Settings api.FeedPolicy `json:"settings"`
 
 	policy     api.FeedPolicy    // the decoded Policy; off if it cannot be read
@@ -61,7 +59,7 @@ type job struct {
 	FetchByWave bool `json:"fetch_by_wave,omitempty"`
 
 	// KnownRollback is when a fleet had last rolled the release back, as of the request; the zero time if it had not.
-	// It is nil if an older library version wrote the job.
+	// It is nil if that is not known.
 	KnownRollback *time.Time `json:"known_rollback,omitempty"`
 }
 
@@ -109,8 +107,7 @@ func (s *sharedState) decodeStoredPolicy() error {
 		return err
 	}
 
-	// Older library versions cannot read these two options, so they are stored outside the policy. An option is on if
-	// its field holds an exact copy of the current policy.
+	// An option is on if its field holds an exact copy of the current policy.
 	installs := s.policy.Mode == api.AutoInstall
 	s.policy.RetryRolledBack = installs && bytes.Equal(s.Policy, s.RetryPolicy)
 	s.policy.Rollout.FetchByWave = installs && bytes.Equal(s.Policy, s.FetchPolicy)

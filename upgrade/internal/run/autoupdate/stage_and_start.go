@@ -104,7 +104,7 @@ func (f *Follower) setObstacle(ctx context.Context, tried step, err error) {
 // blockedOn reports whether the member's last attempt to install the release of this step was blocked. If so, the
 // status shows the cause, and the leader waits before it retries.
 func (s step) blockedOn(member *api.PeerFeed) bool {
-	return member.Obstacle != nil && s.release != nil && obstacleVersion(member) == s.release.Version
+	return member.Obstacle != nil && s.release != nil && member.ObstacleVersion == s.release.Version
 }
 
 // reconcile does one housekeeping task on the record, and reports whether one was due. It unstages a withdrawn or

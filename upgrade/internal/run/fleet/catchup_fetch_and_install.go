@@ -279,7 +279,7 @@ func (m *Member) soloRun(v *decide.View, a tracking.Archive) tracking.Run {
 		kind = tracking.KindRollback
 	}
 	return tracking.Run{
-		ID:        "late-" + guard.NewID(4),
+		ID:        guard.CatchUpPrefix + guard.NewID(4),
 		Kind:      kind,
 		Status:    tracking.Working,
 		Started:   v.Now,

@@ -46,8 +46,7 @@ func (m *Member) overdueSince(lastOutage time.Time) time.Duration {
 	return min(m.Life.Overdue(), time.Since(lastOutage))
 }
 
-// reportHung marks in this member's report that its control loop hangs. It also sets Unready, which a leader with an
-// older library version understands.
+// reportHung marks in this member's report that its control loop hangs. Such a member also counts as unready.
 func (m *Member) reportHung(ctx context.Context) error {
 	defer m.Record.Wake()
 	return m.Record.EditReport(ctx, func(r *tracking.Report) error {

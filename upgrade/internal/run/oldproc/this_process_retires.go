@@ -158,8 +158,7 @@ func (h *handOver) createStatusFile() (err error) {
 		h.entry.Order = older[len(older)-1].Order + 1
 	}
 
-	// The status file normally goes next to the binary. The successor in a rollback may have an older library version,
-	// which looks only there.
+	// The status file normally goes next to the binary.
 	if h.Packaged && h.entry.Restart != "" {
 		// This is a rolling restart of a packaged server, which must write nothing next to its binary.
 		program = oldfile.In(upgradeDir, program)

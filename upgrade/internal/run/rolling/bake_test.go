@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -90,16 +89,5 @@ func TestRestartInABakeTime(t *testing.T) {
 		f, _ := baking(t)
 		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Skip: []string{api.CheckNextStart}})
 		RefusedFor(t, err, reasons.Baking)
-	})
-	InBubble(t, "a member with an older library version refuses, even if it does not restart", func(t *testing.T) {
-		f, _ := three(t, func(c *Config) {
-			c.BakeTime, c.Startable = time.Hour, func(context.Context) error { return nil }
-			c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, features.Installed}
-		})
-		f.MustUpgrade("1.1.0")
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Members: []string{"m1"}})
-		RefusedFor(t, err, reasons.Baking)
-		_, err = f.At("m1").Restart(f.Ctx, RestartOptions{Installed: true})
-		RefusedFor(t, err, reasons.EarlierVersion)
 	})
 }

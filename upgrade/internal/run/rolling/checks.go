@@ -229,8 +229,8 @@ func (r *Restarter) checkStartable(ctx context.Context, want *tracking.Restart, 
 // checkReport returns a refusal if a member's report rules out a rolling restart. restarts is whether that member would
 // be restarted.
 func (r *Restarter) checkReport(report *api.PeerReport, restarts bool, want *tracking.Restart) error {
-	if err := checkFeatures(report, want); err != nil {
-		return err
+	if features.TooOld(features.LibraryOf(report.Features...)) {
+		return decide.RefuseOlderLibrary(report.Member, report.Version, "or "+bySupervisor)
 	}
 	if report.OnTrial {
 		return refuseMember(report, api.Conflict, reasons.OnTrial,
@@ -268,26 +268,6 @@ func refuseMember(report *api.PeerReport, kind api.Kind, reason, text, remedy st
 	}
 }
 
-// checkFeatures returns a refusal if the member's version does not support the kind of restart in want.
-func checkFeatures(report *api.PeerReport, want *tracking.Restart) error {
-	unsupported := func(what, remedy string) error {
-		return refuseMember(report, api.Unsupported, reasons.EarlierVersion,
-			"runs "+report.Version+", which does not support "+what, remedy)
-	}
-
-	switch {
-	case want.Drain && !slices.Contains(report.Features, features.Drain):
-		return unsupported("drain", "upgrade it first; or stop one member at a time, and check the status in between")
-	case want.Stagger > 0 && !slices.Contains(report.Features, features.Drain):
-		return unsupported("--stagger", "upgrade it first, or restart the members by name, one at a time")
-	case !slices.Contains(report.Features, features.Restart):
-		return unsupported("rolling restarts", "upgrade it first, or "+bySupervisor)
-	case want.Installed && !slices.Contains(report.Features, features.Installed):
-		return unsupported("restart --installed", bySupervisor)
-	}
-	return nil
-}
-
 // checkBakeTime returns a refusal if the member is in a bake time that rules out the restart. restarts is whether that
 // member would be restarted.
 func checkBakeTime(report *api.PeerReport, restarts bool, want *tracking.Restart) error {
@@ -301,8 +281,6 @@ func checkBakeTime(report *api.PeerReport, restarts bool, want *tracking.Restart
 	switch {
 	case want.Installed: // the restart may switch to another binary
 		obstacle = "and may still roll back"
-	case !slices.Contains(report.Features, features.Installed): // its library version cannot restart in a bake time
-		obstacle = "in which a bad setting would count against that release"
 	case restarts && !provesNextStart:
 		obstacle = "which allows a restart only if a Startable hook passes"
 	default:

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -16,17 +15,13 @@ import (
 )
 
 func TestDrainBesideOlderLibrary(t *testing.T) {
-	InBubble(t, "a drain and a stagger are refused, and a plain restart is not", func(t *testing.T) {
-		f, run := three(t, func(c *Config) {
-			c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, features.Drain}
-		})
+	InBubble(t, "a drain and a restart are refused", func(t *testing.T) {
+		f, _ := three(t, func(c *Config) { c.PeerClient.Transport = OlderLibraryWire{RoundTripper: c.PeerClient.Transport} })
 
-		wantRefusal(t, f.At("m1").Drain(f.Ctx, DrainOptions{}), reasons.EarlierVersion, "does not support drain")
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Stagger: time.Minute})
-		wantRefusal(t, err, reasons.EarlierVersion, "does not support --stagger")
-
-		begin(t, f.At("m1"))
-		ends(t, run, "", "3 of 3")
+		const advice = "install a release built with 0.7.0 first"
+		wantRefusal(t, f.At("m1").Drain(f.Ctx, DrainOptions{}), reasons.EarlierVersion, advice)
+		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{})
+		wantRefusal(t, err, reasons.EarlierVersion, advice)
 	})
 }
 

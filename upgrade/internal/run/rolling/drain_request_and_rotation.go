@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -120,7 +119,7 @@ func (r *Restarter) fileFault(ctx context.Context, own *api.PeerReport) string {
 		return ""
 	}
 
-	a, err := guard.AskInstalled(ctx, r.c.Started, archive.Digest(own.Installed), r.c.ProbeTimeout)
+	a, err := guard.AskInstalled(ctx, r.c.Started, r.c.ProbeTimeout)
 	if err != nil {
 		return "cannot be used: " + err.Error()
 	}

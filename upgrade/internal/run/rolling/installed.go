@@ -84,11 +84,15 @@ func (r *Restarter) inspect(ctx context.Context, allowOlder bool,
 	if file.Digest == known.Digest { // an earlier call has probed this file
 		return known, nil
 	}
-	probed, err := guard.AskInstalled(ctx, started, installedDigest, r.c.ProbeTimeout)
+	probed, err := guard.AskInstalled(ctx, started, r.c.ProbeTimeout)
 	if err != nil {
 		return file, r.refuseFile(reasons.PrerequisiteFailed, "cannot be used: "+err.Error(), replacePackage)
 	}
 	file.Version = probed.Version
+	if features.TooOld(features.LibraryOf(probed.Features)) {
+		text := features.InstallOldestFirst("has version " + file.Version + ", which")
+		return file, r.refuseFile(reasons.EarlierVersion, text, "install a newer package, or "+bySupervisor)
+	}
 	return file, r.checkNewFile(ctx, file, allowOlder)
 }
 
@@ -113,15 +117,10 @@ func (r *Restarter) checkNewFile(ctx context.Context, file decide.InstalledFile,
 	ownVersion := started.Identity.Version
 	order, _ := version.Compare(file.Version, ownVersion)
 	older := order < 0
-	supported, _ := started.Binary(started.Program.Path, archive.Digest(file.Digest)).Supports(features.Installed)
 
 	if err := r.checkData(ctx, file, older, allowOlder); err != nil {
 		return r.refuseFile(reasons.DataNotReadable, "has version "+file.Version+", but "+err.Error(),
 			"install "+ownVersion+" or a newer version")
-	}
-	if !supported {
-		return r.refuseFile(reasons.EarlierVersion,
-			"has version "+file.Version+", which does not support restart --installed", bySupervisor)
 	}
 	if older && !allowOlder {
 		return r.refuseFile(reasons.Downgrade, "has version "+file.Version+", which is older than "+ownVersion,

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -210,7 +211,7 @@ func TestBadPackage(t *testing.T) {
 	good := Script("1.1.0")
 	for name, c := range map[string]struct{ file, reason, text string }{
 		"another product":     {strings.Replace(good, "kvd", "other", 1), reasons.PrerequisiteFailed, `as "other"`},
-		"without the feature": {strings.Replace(good, " installed", "", 1), reasons.EarlierVersion, "does not support"},
+		"an older library":    {strings.Replace(good, features.Label, "", 1), reasons.EarlierVersion, "older than 0.7.0"},
 		"without the library": {"#!/bin/sh\nrm $0\n", reasons.PrerequisiteFailed, "without this library"},
 		"crashes":             {strings.Replace(good, "exit 0", "exit 2", 1), reasons.PrerequisiteFailed, "exit status 2"},
 		"older":               {Script("0.9.0"), reasons.Downgrade, "older than 1.0.0"},

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -67,9 +68,9 @@ func TestPreviewOfGoodPackage(t *testing.T) {
 func TestPreviewOfBadPackage(t *testing.T) {
 	good := Script("1.1.0")
 	tests := map[string]struct{ file, reason string }{
-		"crashes":             {file: strings.Replace(good, "exit 0", "exit 2", 1), reason: reasons.PrerequisiteFailed},
-		"without the feature": {file: strings.Replace(good, " installed", "", 1), reason: reasons.EarlierVersion},
-		"older":               {file: Script("0.9.0"), reason: reasons.Downgrade},
+		"crashes":          {file: strings.Replace(good, "exit 0", "exit 2", 1), reason: reasons.PrerequisiteFailed},
+		"an older library": {file: strings.Replace(good, features.Label, "", 1), reason: reasons.EarlierVersion},
+		"older":            {file: Script("0.9.0"), reason: reasons.Downgrade},
 	}
 	for name, tc := range tests {
 		withPackages(t, name, nil, func(t *testing.T, f packages) {

@@ -1,10 +1,8 @@
 package rolling_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"testing"
 	"time"
@@ -15,22 +13,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
-
-// withoutFeature makes the other members respond like older library versions.
-type withoutFeature struct {
-	http.RoundTripper
-	feature string
-}
-
-func (w withoutFeature) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := w.RoundTripper.RoundTrip(r)
-	if err != nil {
-		return nil, err
-	}
-	body, err := io.ReadAll(resp.Body)
-	resp.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`,"`+w.feature+`"`), nil)))
-	return resp, err
-}
 
 func TestRefusals(t *testing.T) {
 	for reason, c := range map[string]struct {
@@ -46,7 +28,6 @@ func TestRefusals(t *testing.T) {
 			f.Unstage()
 		}},
 		reasons.WrongDigest:     {prepare: func(f *Cluster) { f.Machines["m3"].Put("1.2.0") }},
-		reasons.EarlierVersion:  {edit: func(c *Config) { c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport, "restart"} }},
 		reasons.MemberUnhealthy: {prepare: func(f *Cluster) { f.SetDowntime(time.Hour); f.At("m3").Dies() }},
 		reasons.TwoVoters:       {prepare: func(f *Cluster) { f.Sim.Remove("m3") }},
 		reasons.NoSuchMember:    {opt: RestartOptions{Members: []string{"m2", ""}}},

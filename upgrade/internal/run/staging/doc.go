@@ -24,8 +24,7 @@
 // The previous binary is a valid target of an automatic rollback while Threshold of the keys that signed its release
 // are trusted. A key counts only once this machine has verified its signature. The binary that installs a release
 // records the keys that it trusts. The new binary reads the archive again, adds the keys that it trusts, and saves the
-// head of the archive if other signatures remain. Older library versions keep the keys and erase the head, which is
-// safe.
+// head of the archive if other signatures remain.
 //
 // # Distributing an archive
 //
@@ -50,8 +49,7 @@
 //
 //   - Every member reports its free space. An upload is checked against these reports twice: with its announced size,
 //     and with its unpacked size before anything is unpacked.
-//   - A member measures again before it fetches and before it unpacks, because its report may be stale, and older
-//     library versions report nothing.
+//   - A member measures again before it fetches and before it unpacks, because its report may be stale.
 //   - During a write, free space is measured every 256 KiB, because the size may be unknown and the disk has other
 //     writers.
 //   - If one member lacks space, the archive is staged on none. The upload removes it from the record, and reports the

@@ -9,7 +9,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -164,7 +163,6 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 	if usesBinarySpelling(rel.Release().Manifest.Version, answer.Version) {
 		result.Version = answer.Version
 	}
-	result.Waves, _ = c.binaryIn(ctx, rel).Supports(features.Waves)
 	return result, checks
 }
 

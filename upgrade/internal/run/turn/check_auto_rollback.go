@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
@@ -31,6 +33,7 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	facts[reversal.Disabled] = c.c.Machine.StartLimit < 0
 	facts[reversal.Barrier] = barrier != nil
 	facts[reversal.Revoked] = len(revokedKeys) > 0
+	facts[reversal.OlderLibrary] = guard.HasOlderLibrary(&saved, previous)
 	facts[reversal.Withdrawn] = c.withdrawn(previous)
 
 	c.Data.refresh()
@@ -67,6 +70,8 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 		why = previous + " was signed by " + strings.Join(revokedKeys, " and ") + ", which is not trusted any more"
 	case reversal.Withdrawn:
 		why = previous + " was withdrawn"
+	case reversal.OlderLibrary:
+		why = features.InstallOldestFirst(previous)
 	case reversal.Unvouched:
 		why = "no hook confirms that " + previous + " can read " + unvouched
 	default: // the hook's objection, or "" if there is none

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -104,7 +103,7 @@ func checkedWithRefusal(result tracking.Checked, refusal *api.Refusal) tracking.
 func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, run *tracking.Run,
 	skip []string) (tracking.Checked, *api.Refusal) {
 	// Target is the binary that this member will run. It stays the running one unless a rollback target is found.
-	result := tracking.Checked{Run: run.ID, Target: v.Local.Digest, Waves: true}
+	result := tracking.Checked{Run: run.ID, Target: v.Local.Digest}
 	target, why := rollbackTarget(c.journal(), run, archive.Digest(v.Local.Digest), v.Local.Version)
 	if why != "" {
 		return result, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, run.Archive.Version))
@@ -124,9 +123,7 @@ func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, r
 	if refusal := c.checkTarget(ctx, v, *target, run.Rules.RestoreData, skip); refusal != nil {
 		return result, refusal
 	}
-	waves, refusal := c.checkMachine(ctx, *target, skip, run.Rules.RestoreData)
-	result.Waves = waves
-	return result, refusal
+	return result, c.checkMachine(ctx, *target, skip, run.Rules.RestoreData)
 }
 
 // selectTarget makes the kept binary of version the previous one. The caller holds the target.
@@ -216,30 +213,26 @@ func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journa
 }
 
 // checkMachine runs the checks of package precheck for a rollback to target, and probes that binary. restore is whether
-// the rollback restores the copy of the data. waves reports whether the binary supports upgrades in waves.
+// the rollback restores the copy of the data.
 func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string,
-	restore bool) (waves bool, refusal *api.Refusal) {
+	restore bool) (refusal *api.Refusal) {
 	machine := c.machine(skip)
 	machine.RollbackDigest = target.Old
 	if restore { // ignore earlier failures of the target, since the data may have caused them
 		machine.Failed = nil
 	}
 
-	var probedWaves atomic.Bool // atomic because a check that times out continues in the background
+	var probed atomic.Pointer[guard.Answer] // atomic because a check that times out continues in the background
+	machine.Library = libraryIn(&probed)
 	machine.Probe = func(ctx context.Context) error {
-		previous := c.Started.Binary(c.Started.Program.PreviousPath(), target.Old)
-		probe, err := c.Started.Ask(ctx, previous, c.c.ProbeTimeout)
+		answer, err := guard.AskAsServer(ctx, c.Started.Start, c.Started.Program.PreviousPath(), c.c.ProbeTimeout)
 		if err != nil {
 			return err
 		}
-		hasWaves, _ := previous.Supports(features.Waves)
-		probedWaves.Store(hasWaves)
-		return guard.CheckPreviousAnswer(probe.Answer, c.Started.Identity.Product, target.OldVersion)
+		probed.Store(&answer)
+		return guard.CheckPreviousAnswer(answer.Answer, c.Started.Identity.Product, target.OldVersion)
 	}
 
-	checks := c.runChecks(ctx, machine)
-	if errors.As(precheck.Refuse(checks), &refusal) {
-		return probedWaves.Load(), refusal
-	}
-	return probedWaves.Load(), nil
+	errors.As(precheck.Refuse(c.runChecks(ctx, machine)), &refusal)
+	return refusal
 }

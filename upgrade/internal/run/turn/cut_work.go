@@ -27,7 +27,7 @@ func (t *Turn) forceRestart() {
 }
 
 // announceCut writes to the run's transcript which requests outlasted the drain and will be aborted. The next process
-// cannot always do so: not every restart method passes the counts on, and older library versions do not report them.
+// cannot always do so, because not every restart method passes the counts on.
 func (t *Turn) announceCut(ctx context.Context, v *decide.View) {
 	if text := t.currentRequest().overdue; text != "" {
 		t.addLine(ctx, *v, decide.LineCut, text)

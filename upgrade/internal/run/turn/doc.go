@@ -35,7 +35,7 @@
 // # Before the restart
 //
 //   - If a run waives readiness (see package health), the journal records whether the old binary was ready (was_ready).
-//     The new one must be ready only if the old one was. Older library versions do not record this.
+//     The new one must be ready only if the old one was.
 //   - The restart-method and next-start checks run again before Drain, because the run's checks may be hours old. If
 //     more than two seconds pass until Stop, they run once more.
 //   - A permission to restart is valid for RestartLease, counted from before the request. It expires as soon as either
@@ -52,8 +52,7 @@
 // # Aborted work
 //
 // Work that a restart aborts is called cut. Stop may close the record, so its failure is written to the journal, and
-// the next process adds the decide.LineCut. Older library versions drop that entry. While Stop runs, the member keeps
-// renewing the Stopping wait in its turn.
+// the next process adds the decide.LineCut. While Stop runs, the member keeps renewing the Stopping wait in its turn.
 //
 // # What clients wait for
 //
@@ -88,7 +87,6 @@
 //   - A member that restarts with the old binary must know whether the rename happened. If the prepared file still
 //     exists, the rename did not happen or was lost in a power failure. A custom Replacer uses other files, so with one
 //     the journal is written again between Commit and Restart.
-//   - Older library versions lack this detection, so the journal holds a text (trouble) that makes them fail the turn.
 //
 // # The end of a trial
 //

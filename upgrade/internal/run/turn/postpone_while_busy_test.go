@@ -77,14 +77,6 @@ func wantRestarts(t *testing.T, cluster *Cluster, order string, within time.Dura
 	}
 }
 
-// olderLeader grants turns like a library version that does not know Turn.Yields.
-type olderLeader struct{ tracking.Store }
-
-func (s olderLeader) Swap(ctx context.Context, key string, old tracking.Revision,
-	value []byte) (tracking.Revision, error) {
-	return s.Store.Swap(ctx, key, old, []byte(strings.ReplaceAll(string(value), `"yields":true`, `"yields":false`)))
-}
-
 // The application's Busy hook delays the restart of its member, within BusyTimeout.
 func TestBusy(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
@@ -205,24 +197,6 @@ func TestBusy(t *testing.T) {
 		time.Sleep(30 * time.Second)
 
 		wantVersions(t, cluster, "m1 1.0.0, m2 1.0.0, m3 1.0.0")
-	})
-
-	InBubble(t, "older leader", func(t *testing.T) {
-		busy := busyOn("m2")
-		cluster := NewClusterWith(t, func(c *Config) {
-			busy.inCluster(c)
-			c.Tracking = olderLeader{c.Tracking}
-		}, "m1", "m2", "m3")
-		cluster.Start("m1", StartOptions{})
-		cluster.Rest()
-
-		// The member keeps its turn, and the wait adds nothing to the transcript.
-		linesBefore := cluster.Machines["m1"].Run().Lines
-		wantBusy(t, cluster.At, "m1", "m2")
-		wantEqual(t, "lines of the transcript", cluster.Machines["m1"].Run().Lines, linesBefore)
-
-		busy.Delete("m2")
-		wantRestarts(t, cluster, "m2 m3 m1", time.Minute)
 	})
 
 	// A broken hook does not delay the restart. The warning says how it has failed.

@@ -8,7 +8,6 @@ import (
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -16,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -79,7 +79,7 @@ func (t *Turn) prepareOnDisk(ctx context.Context, v *decide.View, prep *preparat
 	if err := t.claimInJournal(ctx, v, prep, rules); err != nil {
 		return nil, err
 	}
-	return t.prepareFiles(ctx, v, prep.release, rules)
+	return t.prepareFiles(ctx, v, prep.release)
 }
 
 // claimInJournal closes the last turn in the journal, and begins this one. rules are the limits of the coming trial, or
@@ -110,9 +110,6 @@ func (t *Turn) claimInJournal(ctx context.Context, v *decide.View, prep *prepara
 		j.Run = v.Run.ID
 		j.Origin = v.Run.Origin
 		j.Attempt = prep.own.Attempt
-
-		// This default is for a binary with an older library version that someone installs manually during the turn.
-		// That binary finds the text, and fails the turn instead of overwriting itself.
 		j.Trouble = journal.ManualInstall
 
 		// Describe the running binary.
@@ -136,7 +133,6 @@ func (t *Turn) claimInJournal(ctx context.Context, v *decide.View, prep *prepara
 		}
 
 		// Set the rules for its start and its trial.
-		j.KeepsCopies = true
 		j.CopyOptional = slices.Contains(skipped, precheck.DataCopy)
 		j.Guard = rules
 		j.Databases = databases
@@ -144,6 +140,7 @@ func (t *Turn) claimInJournal(ctx context.Context, v *decide.View, prep *prepara
 		if vouched {
 			j.VouchedFor = j.NewVersion
 		}
+		compat.Journal(j)
 	})
 }
 
@@ -234,10 +231,9 @@ func (t *Turn) selectCheckedTarget(ctx context.Context, v *decide.View) {
 }
 
 // prepareFiles places the binary to install next to the running one: the previous binary for a rollback to it, and
-// otherwise that of release. It also prepares the capture of that binary's output and the backup of the data. rules are
-// the limits of the coming trial, or nil. It returns notes for the run's event log.
-func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, release archive.Verified,
-	rules *journal.Guard) (notes []string, err error) {
+// otherwise that of release. It also prepares the capture of that binary's output and the backup of the data. It
+// returns notes for the run's event log.
+func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, release archive.Verified) (notes []string, err error) {
 	var prepared swap.Prepared
 	if t.journal().Back {
 		prepared, err = t.Binaries.PrepareRollback(ctx)
@@ -251,29 +247,12 @@ func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, release archive
 		return nil, fmt.Errorf("prepared %s, but this run installs %s", prepared.Program, want)
 	}
 
-	next := t.Started.Binary(prepared.Path, prepared.Program)
-	if err := t.storeArgsForOlderLibrary(next, rules); err != nil {
-		return nil, err
-	}
-
 	// The trace locates the new binary's output. It is created only in a real server process, not in a shared one.
 	if t.Started.Booted {
-		t.trace().Create(next)
+		t.trace().Create()
 		t.traceRemoved = false
 	}
 
 	dataNotes, err := t.Data.prepareCopies(v)
 	return append(prepared.Notes, dataNotes...), err
-}
-
-// storeArgsForOlderLibrary adds the server's arguments to the journal's rules for the trial of next, if its library
-// version cannot use the hash that the rules normally contain. rules may be nil.
-func (t *Turn) storeArgsForOlderLibrary(next features.Binary, rules *journal.Guard) error {
-	knowsHash, _ := next.Supports(features.ArgsSum)
-	if rules == nil || knowsHash {
-		return nil
-	}
-	withArgs := *rules
-	withArgs.Args = t.Started.Start.Args
-	return t.editJournal(func(j *journal.Journal) { j.Guard = &withArgs })
 }

@@ -2,13 +2,11 @@ package turn
 
 import (
 	"context"
-	"io"
 	"os"
 	"sync/atomic"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/features"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 )
@@ -26,6 +24,7 @@ func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Ans
 		probed.Store(&answer)
 		return err
 	}
+	m.Library = libraryIn(probed)
 
 	upgradeTo := m.Release
 	if m.Rollback || upgradeTo == nil {
@@ -42,50 +41,15 @@ func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Ans
 	}
 }
 
-// StagedLacks reports whether the binary staged for r is known to lack a feature. It does not start that binary.
-func (c *Checker) StagedLacks(ctx context.Context, r *tracking.Run, feature string) bool {
-	rel, err := c.Staging.Release(ctx, r)
-	if err != nil {
-		return false
+// libraryIn returns a function for precheck.Machine.Library, which reads the answer that a probe stores in probed.
+func libraryIn(probed *atomic.Pointer[guard.Answer]) func() (string, bool) {
+	return func() (string, bool) {
+		answer := probed.Load()
+		if answer == nil || answer.Product == "" { // the binary has not answered
+			return "", false
+		}
+		return features.LibraryOf(answer.Features), true
 	}
-
-	// A compressed binary hides all markers, even this one, so their absence proves nothing.
-	if searchable, _ := c.binaryIn(ctx, rel).Supports(features.Probe); !searchable {
-		return false
-	}
-	return c.releaseLacks(ctx, rel, feature)
-}
-
-// StagedLibrary returns the library version of the binary staged for r, or "" if it is unknown. It does not start that
-// binary.
-func (c *Checker) StagedLibrary(ctx context.Context, r *tracking.Run) string {
-	rel, err := c.Staging.Release(ctx, r)
-	if err != nil {
-		return ""
-	}
-
-	library, _ := c.binaryIn(ctx, rel).Library() // a check reports the error
-	return library
-}
-
-// releaseLacks reports whether this machine's binary in rel is known to lack a feature.
-func (c *Checker) releaseLacks(ctx context.Context, rel archive.Verified, feature string) bool {
-	supported, err := c.binaryIn(ctx, rel).Supports(feature)
-	if err != nil {
-		return false // another check reports the error
-	}
-	return !supported
-}
-
-// binaryIn returns this machine's binary in rel, to ask about its features.
-func (c *Checker) binaryIn(ctx context.Context, rel archive.Verified) features.Binary {
-	file := c.Trust.BinaryIn(rel.Release())
-	binary := c.Started.Binary("", file.Digest)
-	binary.Open = func() (io.ReadCloser, error) {
-		r, _, err := rel.Open(ctx, file.Name)
-		return r, err
-	}
-	return binary
 }
 
 // probe briefly starts the binary of a verified release, and checks the product, version and variant that it reports.
@@ -107,7 +71,7 @@ func (c *Checker) probe(ctx context.Context, verified archive.Verified) (reply g
 	}
 	defer os.Remove(path)
 
-	reply, err = c.Started.Ask(ctx, c.Started.Binary(path, file.Digest), c.c.ProbeTimeout)
+	reply, err = guard.AskAsServer(ctx, c.Started.Start, path, c.c.ProbeTimeout)
 	if err != nil {
 		return reply, err
 	}

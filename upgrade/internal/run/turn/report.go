@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -71,7 +71,7 @@ func (t *Turn) reportProcess(v *decide.View, report *tracking.Report) {
 
 	report.Formats = []int{tracking.Format}
 	report.Writes = tracking.Format
-	report.Features = features.OfMembers()
+	report.Features = compat.MemberFeatures()
 	report.FeaturesOf = v.Boot
 }
 
@@ -153,7 +153,7 @@ func (t *Turn) recordCheckedBinary(v *decide.View, oldReport tracking.Report) {
 	var checkedBinary string
 	switch {
 	case oldReport.Checked != nil && oldReport.Checked.Run == v.Run.ID:
-		// A process with an older library version has reported the checks, without recording its binary.
+		// An earlier process has reported the checks, but could not record its binary.
 		checkedBinary = oldReport.Program
 	case ownResult != nil:
 		checkedBinary = v.Local.Digest

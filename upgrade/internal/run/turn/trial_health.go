@@ -41,6 +41,8 @@ type Trial struct {
 	healthyAt        time.Time // since when the binary has been healthy in its turn; zero if unhealthy
 	watchdogPID      int       // the watchdog whose exit wakes the loop
 
+	librariesChecked bool // see checkLibraries
+
 	// The results of the check next-upgrade.
 	rejected string   // why the binary is being rolled back
 	stuck    string   // why the binary has failed, if it cannot be rolled back
@@ -202,6 +204,7 @@ func (t *Trial) checkRejoin(ctx context.Context, v *decide.View,
 		return reasons.JournalNotWritable, problem, nil
 	}
 
+	t.checkLibraries(limited, v, ownTurn)
 	return t.checkHealth(ctx, healthCriteria{inCluster: true, mustBeReady: t.turnRequiresReadiness(v)})
 }
 
@@ -209,7 +212,7 @@ func (t *Trial) checkRejoin(ctx context.Context, v *decide.View,
 // run has waived readiness and the old binary was not ready either.
 func (t *Trial) turnRequiresReadiness(v *decide.View) bool {
 	saved := t.journal()
-	wasReady := saved.Run == v.Run.ID && saved.WasReady // older library versions do not set WasReady
+	wasReady := saved.Run == v.Run.ID && saved.WasReady
 	return wasReady || !health.Waives(v.Run)
 }
 

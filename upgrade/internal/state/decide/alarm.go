@@ -166,7 +166,7 @@ func (v *View) nextAlarm(
 }
 
 // acceptedOnlyDuringRun reports whether an operator's acceptance of the finding in evidence lapses when the run ends.
-// That is so for a finding from an older library version, which has no key by which to recognize it later.
+// That is so for crashes, and for any other verdict that has no key by which to recognize it later.
 func acceptedOnlyDuringRun(evidence *tracking.Analysis) bool {
 	return MainFinding(evidence) == ""
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // An operator who overrules an alarm accepts the findings of its evidence, and nothing else. Members go on reporting an
-// accepted finding as degraded, as older library versions expect, but prefer any other.
+// accepted finding as degraded, but prefer any other.
 
 // maxAccepted limits RunAnalysis.Accepted. The oldest keys are dropped.
 const maxAccepted = 256
@@ -66,7 +66,7 @@ func isNew(accepted tracking.RunAnalysis, result *tracking.Analysis) bool {
 		return true
 	}
 
-	// Older library versions name no findings, so only their crashes can be new.
+	// A verdict about crashes names no finding.
 	key := MainFinding(result)
 	return key != "" && !finding.Covers(accepted.Accepted, key)
 }

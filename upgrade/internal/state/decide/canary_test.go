@@ -14,7 +14,7 @@ func afterCanary(verdict string) View {
 
 	m4 := v.Reports["m3"]
 	m4.Member = "m4"
-	m4.Checked = &tracking.Checked{Run: "R", Target: "new", Waves: true, Traffic: true}
+	m4.Checked = &tracking.Checked{Run: "R", Target: "new", Traffic: true}
 	v.Reports["m4"] = m4
 	v.Plan.Members = append(v.Plan.Members, "m4")
 	v.Members = append(v.Members, cluster.Member{ID: "m4", Voter: true, Healthy: true})

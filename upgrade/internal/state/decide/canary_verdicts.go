@@ -12,8 +12,7 @@ import (
 // A member prolongs its trial by setting Rejoin.Soaking, and a cancellation drops such a turn.
 
 const (
-	// ByAnalysis is the user name under which an alarm pauses a run. The pause is an ordinary one, so that leaders with
-	// older library versions obey it.
+	// ByAnalysis is the user name under which an alarm pauses a run. The pause is an ordinary one.
 	ByAnalysis = "canary analysis"
 
 	// ByPolicy is the user name under which automatic updates stage and start a run. No login has this name.

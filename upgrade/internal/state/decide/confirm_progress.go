@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -69,7 +68,7 @@ func (v *View) Witnesses(step Step) (members []cluster.Member, transfer bool) {
 }
 
 // ableWitnesses returns the members to ask before a step writes next as the run: those in accepted and, if the step
-// relies on voters, the voters without a turn. Only a healthy member whose library has features.Watch can answer.
+// relies on voters, the voters without a turn. Only a healthy member with a recent library can answer.
 func (v *View) ableWitnesses(next *tracking.Run, accepted []string, reliesOnVoters bool) (members []cluster.Member) {
 	for _, member := range v.Members {
 		id := string(member.ID)
@@ -78,7 +77,7 @@ func (v *View) ableWitnesses(next *tracking.Run, accepted []string, reliesOnVote
 		}
 		reliedOn := reliesOnVoters && member.Voter && next.Turn(id) == nil
 		isWitness := reliedOn || slices.Contains(accepted, id)
-		if isWitness && v.Supports(id, features.Watch) {
+		if isWitness && !v.LibraryTooOld(id) {
 			members = append(members, member)
 		}
 	}

@@ -73,11 +73,6 @@ func (v *View) takeOverRun() Step {
 	run.Takeover++
 	run.Leader = v.Self
 	run.Boot = v.Boot
-
-	// Older library versions renew neither of these, so members notice a leader without the feature.
-	if v.FetchesByWave() {
-		run.Fetch.Takeover = run.Takeover
-	}
 	v.carryLeaderTrial(&run)
 	return writeRun(run)
 }
@@ -115,8 +110,8 @@ func (v *View) coordinateWorking() Step {
 	return v.grantOrAwaitTurns()
 }
 
-// runWaitsForRestart reports whether the run waits for the end of a rolling restart or drain, during which an older
-// library version may have started it. The run does not wait for a drained member that is already permitted to stop.
+// runWaitsForRestart reports whether the run waits for the end of a rolling restart or drain. It does not wait
+// for a drained member that is already permitted to stop.
 func (v *View) runWaitsForRestart() bool {
 	return v.Run.Restart.InProgress() && v.Holder() == ""
 }

@@ -71,7 +71,7 @@ func (v *View) nextByRole() Step {
 
 	switch {
 	case v.Run.Status == tracking.None:
-		return v.nextWithoutRun(isMember)
+		return v.nextWithoutRun()
 	case isMember:
 		return v.participateOrCoordinate()
 	}
@@ -141,11 +141,8 @@ func (v *View) ownReportOutdated() bool {
 }
 
 // nextWithoutRun returns the local process's step while the record has no run.
-func (v *View) nextWithoutRun(isMember bool) Step {
+func (v *View) nextWithoutRun() Step {
 	switch {
-	case isMember && v.Run.GoesBack():
-		// An older coordinator has removed the run, and ignored the queued rollback.
-		return v.startQueuedRollback()
 	case v.Local.NeedsCleanup:
 		return Step{Do: ActCleanUp}
 	case v.Local.StaleBlobs:

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -56,6 +57,9 @@ func three() View {
 			Holds:    "sums",
 			HoldsFor: "R",
 			Checked:  &tracking.Checked{Run: "R", Target: "new"},
+
+			Features:   []string{features.Label},
+			FeaturesOf: strings.Replace(id, "m", "b", 1),
 		}
 	}
 	return v

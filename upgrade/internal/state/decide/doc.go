@@ -80,7 +80,7 @@
 //	commit.go                          deleting the previous binaries
 //	wait_for_committed_hook.go         waiting for the Committed hook
 //	fleet*.go, restart*.go, drain*.go  fleets, rolling restarts, drains
-//	features.go, legacy.go             compatibility with older library versions
+//	library_version.go                 members whose library is too old
 //	status*.go, plan_order_and_impact.go, waves_forecast.go
 //	                                   the information shown to operators
 package decide

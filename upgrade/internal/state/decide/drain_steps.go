@@ -20,7 +20,7 @@ const (
 	// drainPatience is how long a drain waits for its turn, and how long a drained member waits for the caller.
 	drainPatience = 30 * time.Second
 
-	// noDeadline is the limit of a reserved turn, so that an older library version does not time it out.
+	// noDeadline is the limit of a reserved turn, which never times out.
 	noDeadline = 10 * 365 * 24 * time.Hour
 )
 

@@ -134,7 +134,7 @@ func (v *View) upgradedSinceCommit(id string) bool {
 		return false
 	}
 
-	// The oldest library versions do not write Run.Ran, so committed may be outdated.
+	// A record from before Run.Ran existed may name an outdated version.
 	running := v.runningVersion(id)
 	if finished(&v.Run) && running == v.Run.Archive.Version {
 		return false

@@ -13,13 +13,13 @@ import (
 )
 
 // An operator can exclude members (--forget) at the upload, at the start, or during the run. They are written to the
-// plan, which coordinators of every library version obey, and count again after the run.
+// plan, which the coordinator obeys, and count again after the run.
 
-// CheckExcludable returns a refusal if a member in forget cannot be excluded, because it is reachable or unknown.
+// CheckExcludable returns a refusal if a member in forget cannot be excluded, because it is unknown or can take part.
 func (v *View) CheckExcludable(forget []string) error {
 	for _, id := range forget {
 		member, found := v.MemberOf(id)
-		if found && v.isHealthy(member) {
+		if found && v.isHealthy(member) && !v.LibraryTooOld(id) {
 			return &api.Refusal{
 				Kind:   api.Conflict,
 				Reason: reasons.NotGone,

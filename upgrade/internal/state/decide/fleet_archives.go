@@ -3,7 +3,6 @@ package decide
 import (
 	"slices"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -32,18 +31,13 @@ func WithArchive(r tracking.Run) tracking.Run {
 	return r
 }
 
-// mayFetch reports whether a member can try to roll back to version by downloading the fleet's archive.
-func (v *View) mayFetch(id, version string) bool {
-	if ArchiveOf(&v.Run, version).Digest == "" {
-		return false
-	}
-	return id == v.Self || v.Supports(id, features.FleetRollback)
-}
+// mayFetch reports whether members can try to roll back to version by downloading the fleet's archive.
+func (v *View) mayFetch(version string) bool { return ArchiveOf(&v.Run, version).Digest != "" }
 
 // awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive.
 func (v *View) awaitsRollbackFetch(id string) bool {
 	target := v.Run.Archive.Version
-	if v.Run.Kind != tracking.KindRollback || !v.mayFetch(id, target) {
+	if v.Run.Kind != tracking.KindRollback || !v.mayFetch(target) {
 		return false
 	}
 	if slices.Contains(v.versionsOn(id), target) {
@@ -100,7 +94,7 @@ func (v *View) WithStored(archive tracking.Archive) *tracking.Run {
 	case version.Same(archive.Version, LastGood(&run)):
 		archive.Version = run.LastGood
 		fleet.LastGood = archive
-	case fleet.Before.Version == "": // older library versions do not record the fleet's first version
+	case fleet.Before.Version == "": // the record does not name the fleet's first version
 		spelling, found := versionBeforeInHistory(&run, archive.Version)
 		if !found {
 			return nil

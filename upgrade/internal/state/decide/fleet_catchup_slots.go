@@ -42,7 +42,7 @@ func (v *View) expiredSlot() string {
 	}
 
 	for _, id := range v.slots() {
-		// Older library versions report no ConfirmTimeout, and keep their slots until they are evicted.
+		// Old machine images report no ConfirmTimeout, and keep their slots until they are evicted.
 		confirmTimeout := v.Reports[id].Presence.Confirm
 		if confirmTimeout <= 0 {
 			continue

@@ -7,20 +7,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // When a fleet fetches by wave, a member downloads and checks the release only once the leader admits it in Run.Fetch.
 // The leader admits a window of members in turn order, and replaces those that have run their checks. The mode is
-// chosen at upload and stored in Run.Fetch, because older library versions preserve that field but erase
-// Rollout.FetchByWave.
+// chosen at upload and stored in Run.Fetch.
 //
-//   - A member without the feature fetches at once. Under a leader without it, all members do, and slow ones are
-//     skipped.
-//   - A member that awaits admission is not timed. An admitted member is skipped [SkipTimeout] after its download
-//     succeeded or failed, or once the downloads have made no progress for a quarter of MemberTimeout.
+// A member that awaits admission is not timed. An admitted member is skipped [SkipTimeout] after its download succeeded
+// or failed, or once the downloads have made no progress for a quarter of MemberTimeout.
 
 // The leader admits one in fetchShare members at a time, and at least minFetchWindow. A member hears of that with its
 // next heartbeat, whose interval grows with the fleet, so a smaller window would leave the link idle.
@@ -38,24 +34,6 @@ func (v *View) FetchesByWave() bool {
 		return false
 	}
 	return UnderWay(run) || run.Status == tracking.Failed
-}
-
-// CannotFetchByWave returns why a release must be staged on all members up front, or "" if they can fetch it by wave.
-// It needs the reports.
-func (v *View) CannotFetchByWave() string {
-	if !v.Fleet {
-		return "only a fleet can fetch by wave"
-	}
-
-	for _, member := range v.Members {
-		id := string(member.ID)
-		report := v.Reports[id]
-		hasReported := report.Boot != ""
-		if id != v.Self && hasReported && !supports(report, features.FetchByWave) {
-			return id + " runs " + report.Version + ", which cannot fetch by wave"
-		}
-	}
-	return ""
 }
 
 // StagedInStore returns the run marked as staged (ready to start), for use once the fleet's shared store has the
@@ -84,12 +62,7 @@ func (v *View) defersFetch() bool {
 		return false
 	}
 
-	// A leader without the feature does not update Fetch.Takeover, and would admit no member.
 	run := &v.Run
-	if run.Fetch.Takeover != run.Takeover {
-		return false
-	}
-
 	if slices.Contains(run.Fetch.Members, v.Self) {
 		return false // admitted
 	}
@@ -125,7 +98,7 @@ func (v *View) upcoming() []string {
 	var leader []string // at most one
 	for _, member := range v.Participants() {
 		id := string(member.ID)
-		if engaged[id] || v.reachedTarget(id) || v.skipReason(member) != "" {
+		if engaged[id] || v.Finished(id) || v.skipReason(member) != "" {
 			continue
 		}
 

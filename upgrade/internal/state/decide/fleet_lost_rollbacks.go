@@ -62,8 +62,8 @@ func sameOutcome(a, b tracking.Outcome) bool {
 }
 
 // ownOutcomes returns the entries that run adds to a fleet's history of releases: the version that it has begun to roll
-// back, the one that it has installed, and the one that was committed. They are derived from the run, because older
-// library versions do not add them to FleetState.Outcomes.
+// back, the one that it has installed, and the one that was committed. They are derived from the run, because
+// FleetState.Outcomes may not have them yet.
 func ownOutcomes(run *tracking.Run) (all []tracking.Outcome) {
 	target := run.Archive.Version
 

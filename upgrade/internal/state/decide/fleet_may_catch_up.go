@@ -55,7 +55,7 @@ func (v *View) ownReleaseInstalledAgain() bool {
 func (v *View) targetTerms() tracking.Terms {
 	fleet := &v.Run.Fleet
 	if fleet.Terms.Of != fleet.SetBy {
-		return tracking.Terms{} // an older library version finished that run
+		return tracking.Terms{} // the terms are those of another run
 	}
 	return fleet.Terms
 }

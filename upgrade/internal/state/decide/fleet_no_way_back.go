@@ -156,7 +156,7 @@ func (v *View) Abandon(by, why string) tracking.Run {
 // the schema. That lifts the version's ban on older binaries (NoWayBack), so that they may serve again, and cancels an
 // upgrade to it. The result is nil if the declaration is on record already.
 func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
-	// A commit makes a minimum version permanent. Older library versions do not record that, so apply the commit here.
+	// A commit makes a minimum version permanent. A stored record may not show that yet, so apply it here.
 	if !v.Run.Committed.IsZero() {
 		v.NoteCommit(&v.Run, commonVersion(&v.Run))
 	}
@@ -223,8 +223,7 @@ func (v *View) checkRetractable(version string) error {
 		refusal.Message = fmt.Sprintf("the shared data need %s or later, which is not %.100q", minimum, version)
 		refusal.Remedy = "name " + minimum + ", if that release has left the schema unchanged"
 	case len(v.limitHistory()) < 2:
-		refusal.Message = minimum + " was committed, or has an earlier version of the library, " +
-			"which records no previous limit"
+		refusal.Message = minimum + " was committed, or the record has no previous limit"
 		refusal.Remedy = "install a fixed release"
 	case serving != "":
 		refusal.Member = serving

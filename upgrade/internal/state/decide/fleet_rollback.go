@@ -21,7 +21,7 @@ func (v *View) unfinished(version string) bool {
 		return true
 	}
 
-	// Older library versions do not add the current run to Unfinished.
+	// The current run may not be listed yet.
 	upgradesToVersion := run.Kind != tracking.KindRollback && run.Archive.Version == version
 	return upgradesToVersion && !run.Started.IsZero() && !finished(run)
 }

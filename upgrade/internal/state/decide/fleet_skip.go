@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -225,7 +226,7 @@ func (v *View) tooManySkipped(settings tracking.Rollout, skipped []string) *trac
 // checkSkipLimit refuses to begin an automatic upgrade with settings that would skip too many members.
 func (v *View) checkSkipLimit(settings tracking.Rollout) error {
 	skipped := memberIDsWhere(v.Members, func(id string) bool {
-		return !v.Healthy(id) || v.unready(id) || v.isStranded(id)
+		return !v.Healthy(id) || v.unready(id) || v.isStranded(id) || v.LibraryTooOld(id)
 	})
 
 	wait := v.tooManySkipped(settings, skipped)
@@ -280,7 +281,9 @@ func (v *View) skipReason(member cluster.Member) string {
 		return "hangs"
 	case slices.Contains(v.Run.Stalled, id):
 		return "made no progress in its turn"
-	case v.rollbackMismatch(id, report) != "", v.lacksTarget(id):
+	case v.LibraryTooOld(id):
+		return "has a leaderlast older than " + features.OldestLibrary
+	case v.lacksTarget(id):
 		return "does not keep " + v.Run.Archive.Version
 	case v.isStranded(id):
 		return "is stranded on " + v.runningVersion(id)
@@ -347,7 +350,7 @@ func (v *View) describeSkipped() string {
 	var clauses []string
 	for _, member := range v.Participants() {
 		id := string(member.ID)
-		if !v.reachedTarget(id) && v.failure(id) == nil {
+		if !v.Finished(id) && v.failure(id) == nil {
 			clauses = append(clauses, id+" "+v.skipReason(member))
 		}
 	}

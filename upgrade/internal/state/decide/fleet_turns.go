@@ -54,7 +54,7 @@ func (v *View) grantInFleet() Step {
 		switch {
 		case engaged[id]:
 			continue
-		case v.reachedTarget(id):
+		case v.Finished(id):
 			done++
 		case v.skipReason(member) != "":
 			skipped = append(skipped, id)
@@ -107,11 +107,6 @@ func (v *View) delaysFirstTurn(id string) bool {
 	return v.Local.CoordinatedFor < v.fleetSkipTimeout() && !slices.Contains(v.Run.Joined, id)
 }
 
-// reachedTarget reports whether a member is done with the run, and runs the run's target version.
-func (v *View) reachedTarget(id string) bool {
-	return v.Finished(id) && v.rollbackMismatch(id, v.Reports[id]) == ""
-}
-
 // downUntilItsTurn reports whether member is out of service, and awaits a turn that may restore its service. Such a
 // member goes ahead of one whose restart the availability limits block.
 func (v *View) downUntilItsTurn(member cluster.Member) bool {
@@ -126,7 +121,7 @@ func (v *View) downUntilItsTurn(member cluster.Member) bool {
 		return false
 	}
 
-	hasHadTurn := v.reachedTarget(id) || v.Run.Turn(id) != nil || v.failure(id) != nil
+	hasHadTurn := v.Finished(id) || v.Run.Turn(id) != nil || v.failure(id) != nil
 	return !hasHadTurn
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // This file limits which members may be out of service together. At the admission gate, every active turn counts as
-// down, because a leader with an older library version permits each restart that it inherits. At the pre-restart gate,
+// down, because its member is about to restart. At the pre-restart gate,
 // members with a permission to restart count as down, however healthy they still look.
 
 // An outage lists the members that are out of service according to the membership and the reports, regardless of turns.
@@ -212,8 +212,8 @@ func (v *View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 }
 
 // competingVoter returns another member that restarts before member, if the quorum depends on both, and otherwise "".
-// This happens when non-voters are promoted during their turns. Members also check it themselves, because a leader with
-// an older library version would permit both restarts.
+// This happens when non-voters are promoted during their turns. Members also check it themselves, because the promotion
+// may follow the permission.
 func (v *View) competingVoter(member string) string {
 	if !v.holdsQuorum(member) {
 		return ""

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -22,11 +21,8 @@ func HasLeaderTrial(r *tracking.Run) bool {
 }
 
 // AwaitsLeader reports whether the member of t, the last voter with the old binary, must delay its restart until an
-// upgraded member has proved that the new binary works as the leader. The wait counts only if the current coordinator,
-// which Run.Takeover identifies, has set or renewed it.
-func (v *View) AwaitsLeader(t tracking.Turn) bool {
-	return beforeRestart(t) && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
-}
+// upgraded member has proved that the new binary works as the leader.
+func (v *View) AwaitsLeader(t tracking.Turn) bool { return beforeRestart(t) && t.LeaderTrial != 0 }
 
 // beginLeaderTrial marks the newly granted turn of member in run, if member is the last voter, so that it keeps its old
 // binary until the new one has passed a trial as the leader.
@@ -34,17 +30,11 @@ func (v *View) beginLeaderTrial(run *tracking.Run, member string) {
 	if v.Fleet || !AnalyzesCanaries(&v.Run) || !v.isLastVoter(member) {
 		return
 	}
-
-	if !v.Supports(member, features.Watch) {
-		why := "the last voter " + member + " has an earlier version of the library"
-		run.Add(v.Now, member, LineWarning, noLeaderTrial(v.RunVersion(), why))
-		return
-	}
-	run.Turn(member).LeaderTrial = v.Run.Takeover
+	run.Turn(member).LeaderTrial = 1
 }
 
-// isLastVoter reports whether member is the last of two or more voters to be upgraded, and all the others support the
-// trial as the leader. Voters whose turn has failed are not counted.
+// isLastVoter reports whether member is the last of two or more voters to be upgraded. Voters whose turn has
+// failed are not counted.
 func (v *View) isLastVoter(member string) bool {
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
@@ -58,12 +48,7 @@ func (v *View) isLastVoter(member string) bool {
 		}
 
 		voters++
-		if id == member {
-			continue
-		}
-
-		// Each other voter must be upgraded. The trial as the leader may run on any of them, so each must support it.
-		if !v.Finished(id) || !v.Supports(id, features.Watch) {
+		if id != member && !v.Finished(id) {
 			return false
 		}
 	}
@@ -90,7 +75,7 @@ func (v *View) leaderTrialAhead() bool {
 
 	// The leader goes last, so the trial takes place in its turn.
 	leader := v.leader()
-	return v.Supports(leader, features.Watch) && !v.Finished(leader)
+	return leader != "" && !v.Finished(leader)
 }
 
 // carryLeaderTrial keeps the last voter waiting for the test of the new binary as the leader when the coordinator
@@ -102,9 +87,6 @@ func (v *View) carryLeaderTrial(run *tracking.Run) {
 			continue
 		}
 
-		// Stamp the turn with the new coordinator's number. Older library versions omit this, so the wait lapses under
-		// a leader that would never end it.
-		turn.LeaderTrial = run.Takeover
 		turn.To = ""
 
 		// Count how often leadership comes back to the last voter.

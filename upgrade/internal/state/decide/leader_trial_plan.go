@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -17,18 +16,16 @@ type LeaderPlan struct {
 	To         string   // the new version
 	Skip       []string // the IDs of the skipped checks
 	Fixed      bool     // leadership cannot be transferred
-	Earlier    bool     // the new binary lacks features.Watch
 	NoRollback bool     // StartLimit turns automatic rollback off
 
-	Snapshots       bool // as in Local
-	EarlierSnapshot bool // the new binary lacks features.Snapshot
-	NoChecksum      bool // the members hold replicas, and the application offers no checksum
+	Snapshots  bool // as in Local
+	NoChecksum bool // the members hold replicas, and the application offers no checksum
 }
 
 // Describe returns the sentences for an upgrade plan that state how the new version is tested before the last voter is
 // upgraded, and what is not tested.
 func (p LeaderPlan) Describe(v *View) []string {
-	whyNoTrials := p.whyNoWait(v) // set if neither the leader's trial nor the snapshot trial takes place
+	whyNoTrials := p.whyNoWait() // set if neither the leader's trial nor the snapshot trial takes place
 
 	// The trial as the leader.
 	var sentences []string
@@ -64,10 +61,10 @@ func (p LeaderPlan) Describe(v *View) []string {
 }
 
 // allowsSnapshotTrial reports whether the snapshot trial's own conditions hold. It needs a third voter, beside the
-// leader and the last one, and a new binary whose library version has that trial. The operator may also skip it.
+// leader and the last one. The operator may also skip it.
 func (p LeaderPlan) allowsSnapshotTrial(v *View) bool {
 	voters, _ := v.Voters()
-	return voters >= 3 && !p.EarlierSnapshot && !slices.Contains(p.Skip, api.CheckSnapshotTrial)
+	return voters >= 3 && !slices.Contains(p.Skip, api.CheckSnapshotTrial)
 }
 
 // length returns the sentence that states how long a good release is on trial as the leader.
@@ -84,8 +81,7 @@ func (p LeaderPlan) length() string {
 }
 
 // whyNoWait returns why the last voter waits for no trial at all, or "".
-func (p LeaderPlan) whyNoWait(v *View) string {
-	leader := v.leader()
+func (p LeaderPlan) whyNoWait() string {
 	switch {
 	case slices.Contains(p.Skip, api.CheckCanary):
 		return "canary analysis is skipped"
@@ -93,10 +89,6 @@ func (p LeaderPlan) whyNoWait(v *View) string {
 		return "leadership cannot be transferred"
 	case p.NoRollback:
 		return "the server's start limit turns automatic rollback off"
-	case p.Earlier:
-		return "it has an earlier version of the library"
-	case leader != "" && leader != v.Self && !v.Supports(leader, features.Watch):
-		return "the leader " + leader + " has an earlier version of the library"
 	}
 	return ""
 }

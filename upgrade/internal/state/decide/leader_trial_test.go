@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -22,7 +21,7 @@ func lastTurn() View {
 	return v
 }
 
-// An older leader preserves Turn.LeaderTrial as an unknown field, and would never end the trial.
+// The last voter keeps waiting for the trial when leadership moves.
 func TestTakeoverInTheLeadersTrial(t *testing.T) {
 	takeOver := func(v *View, id string) {
 		v.lead(id)
@@ -31,37 +30,21 @@ func TestTakeoverInTheLeadersTrial(t *testing.T) {
 		leader.Boot = v.Reports[id].Boot
 		v.Run = leader.Coordinate().Run
 	}
-	takeOverAsOlder := func(v *View, id string) {
-		turns := v.Run.Turns
-		takeOver(v, id)
-		v.Run.Turns = turns
-	}
 
 	for name, c := range map[string]struct {
 		elections func(*View)
 		want      action // of the old leader
 	}{
-		"a leader that knows the trial": {
+		"one election": {
 			elections: func(v *View) { takeOver(v, "m2") },
 			want:      ActNothing,
 		},
-		"two leaders that know the trial": {
+		"two elections": {
 			elections: func(v *View) {
 				takeOver(v, "m2")
 				takeOver(v, "m3")
 			},
 			want: ActNothing,
-		},
-		"an older leader": {
-			elections: func(v *View) { takeOverAsOlder(v, "m2") },
-			want:      ActRequestRestart,
-		},
-		"a later leader does not resume the wait": {
-			elections: func(v *View) {
-				takeOverAsOlder(v, "m2")
-				takeOver(v, "m3")
-			},
-			want: ActRequestRestart,
 		},
 	} {
 		v := lastTurn()
@@ -124,12 +107,6 @@ func TestLeaderPlanDescribe(t *testing.T) {
 		trial = "the last voter is upgraded only after 2 has passed"
 		none  = "2 has no trial as the leader, because "
 	)
-	leadsWithoutFeatures := func(id string) func(*View) {
-		return func(v *View) {
-			v.lead(id)
-			v.report(id, func(r *tracking.Report) { r.Features = nil })
-		}
-	}
 
 	for name, c := range map[string]struct {
 		plan LeaderPlan
@@ -138,13 +115,8 @@ func TestLeaderPlanDescribe(t *testing.T) {
 	}{
 		"this member leads":    {want: trial},
 		"another member leads": {edit: func(v *View) { v.lead("m2") }, want: trial},
-		"no own report yet":    {edit: leadsWithoutFeatures("m1"), want: trial},
 		"no leader":            {edit: func(v *View) { v.lead("") }, want: "no leader is known"},
 
-		"an older leader": {
-			edit: leadsWithoutFeatures("m2"),
-			want: none + "the leader m2 has an earlier version",
-		},
 		"skipped": {
 			plan: LeaderPlan{Skip: []string{api.CheckCanary}},
 			want: none + "canary analysis is skipped",
@@ -160,10 +132,6 @@ func TestLeaderPlanDescribe(t *testing.T) {
 		"no automatic rollback": {
 			plan: LeaderPlan{NoRollback: true},
 			want: none + "the server's start limit",
-		},
-		"an older target": {
-			plan: LeaderPlan{Earlier: true},
-			want: none + "it has an earlier version",
 		},
 	} {
 		v := watching()
@@ -211,33 +179,6 @@ func TestPlanStatesTheLengthOfTheLeadersTrial(t *testing.T) {
 
 		if want := "the leader's trial " + c.want; !slices.Contains(got, want) {
 			t.Errorf("the plan says %q, want %q in it", got, want)
-		}
-	}
-}
-
-// After an election, the last voter may have an older library version, which would not wait for a trial.
-func TestOlderLastVoterIsReported(t *testing.T) {
-	for name, c := range map[string]struct {
-		features    []string // of the last voter
-		wantTrial   bool
-		wantWarning bool
-	}{
-		"current library": {features: features.OfMembers(), wantTrial: true, wantWarning: false},
-		"older library":   {features: nil, wantTrial: false, wantWarning: true},
-	} {
-		v := watching("m1", "m2")
-		v.report("m3", func(r *tracking.Report) { r.Features = c.features })
-		const membersBefore, allMembers = 2, 3
-
-		run := v.Draft()
-		v.grantTo(&run, "m3", membersBefore, allMembers)
-
-		trial := run.Turn("m3").LeaderTrial != 0
-		warning := slices.ContainsFunc(run.Log, func(line tracking.Line) bool {
-			return line.Type == LineWarning && line.Member == "m3"
-		})
-		if trial != c.wantTrial || warning != c.wantWarning {
-			t.Errorf("%s: trial %t, warning %t; want %t, %t", name, trial, warning, c.wantTrial, c.wantWarning)
 		}
 	}
 }

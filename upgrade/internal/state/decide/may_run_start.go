@@ -263,13 +263,14 @@ func (v *View) Startable(launch Launch) error {
 }
 
 // exclusionsToVerify returns the members that the operator wants to exclude from launch, and that must be unreachable
-// for that. A rollback may also exclude healthy members, which have a check of their own: CheckRollbackExclusions.
+// for that. A healthy member may be excluded for its library version, and otherwise only from a rollback, which has a
+// check of its own: CheckRollbackExclusions.
 func (v *View) exclusionsToVerify(launch Launch) []string {
 	retriesRollback := launch.Retry && v.Run.Kind == tracking.KindRollback
-	if launch.Rollback || retriesRollback {
-		return slices.DeleteFunc(slices.Clone(launch.Forget), v.Healthy)
-	}
-	return launch.Forget
+	rollback := launch.Rollback || retriesRollback
+	return slices.DeleteFunc(slices.Clone(launch.Forget), func(id string) bool {
+		return v.Healthy(id) && (rollback || v.LibraryTooOld(id))
+	})
 }
 
 // command returns the name of the command that requests l.

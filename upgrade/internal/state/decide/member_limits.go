@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -22,11 +21,7 @@ const (
 	namedAll  = 20  // members up to which a list is not abbreviated
 	maxListed = 200 // members of a fleet that the run lists as stalled, and as having joined or left
 
-	// These limit the bytes of member IDs in the plan. A leader with an older library version needs the full list, so a
-	// cluster, where such a leader is possible, keeps it longer than a fleet.
-	planOfFleet   = tracking.MaxValue / 8
-	planOfCluster = tracking.MaxValue / 2
-	planAtMost    = tracking.MaxValue - 16<<10
+	maxPlannedIDs = tracking.MaxValue / 8 // bytes of member IDs in the plan
 )
 
 // checkMemberLimit refuses a run with more than MaxMembers.
@@ -42,36 +37,12 @@ func (v *View) checkMemberLimit() error {
 	}
 }
 
-// PlanMembers returns the member IDs to store in the plan. It returns nil if the list is large and no binary in the run
-// needs it. This library version grants turns without the list.
+// PlanMembers returns the member IDs to store in the plan, or nil if the list is large. No turn depends on it.
 func (v *View) PlanMembers() (ids []string) {
-	size := v.idBytes()
-	switch {
-	case size > planAtMost:
-		return nil
-	case size > planOfFleet && v.Fleet:
-		return nil
-	case size > planOfCluster && v.allKnowWaves(v.checkResult(v.Self)):
+	if v.idBytes() > maxPlannedIDs {
 		return nil
 	}
-	return memberIDs(v.Members)
-}
-
-// Plannable returns a refusal if the member IDs do not fit in the stored plan, although a binary with an older library
-// version needs them there. own is the local member's check result, which describes the new binary.
-func (v *View) Plannable(own tracking.Checked) error {
-	size := v.idBytes()
-	if v.Fleet || size <= planAtMost || v.allKnowWaves(&own) {
-		return nil
-	}
-
-	return &api.Refusal{
-		Kind:   api.NotReady,
-		Reason: reasons.TooManyMembers,
-		Message: fmt.Sprintf("the IDs of the %d members take %d bytes; "+
-			"the run includes a binary without wave support, whose limit is %d", len(v.Members), size, planAtMost),
-		Remedy: "first install a release that supports waves by other means, or split the cluster",
-	}
+	return v.MemberIDs()
 }
 
 // idBytes returns the approximate size of all member IDs as a JSON list.
@@ -80,17 +51,6 @@ func (v *View) idBytes() (size int) {
 		size += len(m.ID) + len(`"",`)
 	}
 	return size
-}
-
-// allKnowWaves reports whether all healthy members support waves, and so does the target binary according to own, the
-// local check result. Wave support (upgrading in batches) identifies the library versions that need no member list in
-// the plan.
-func (v *View) allKnowWaves(own *tracking.Checked) bool {
-	if own == nil || !own.Waves {
-		return false
-	}
-	lacksWaves := func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), features.Waves) }
-	return !slices.ContainsFunc(v.Members, lacksWaves)
 }
 
 // list joins up to maxNamed items, followed by "and N more" for the rest.
@@ -121,6 +81,9 @@ func namesOrCount(ids []string) string {
 	}
 	return strconv.Itoa(len(ids)) + " members"
 }
+
+// MemberIDs returns the IDs of all members.
+func (v *View) MemberIDs() []string { return memberIDs(v.Members) }
 
 func memberIDs(members []cluster.Member) []string {
 	return memberIDsWhere(members, func(string) bool { return true })

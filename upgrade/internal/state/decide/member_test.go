@@ -49,13 +49,6 @@ func TestDecideMember(t *testing.T) {
 			},
 			want: outcome{Do: ActNothing},
 		},
-		"granted again after its failure, by a leader from before waves": {
-			edit: func(v *View) {
-				v.turnOf2(tracking.Granted, nil)
-				v.Run.Wave = tracking.Wave{Of: v.Run.ID, Failed: []tracking.Failure{{Member: "m2", Reason: "PutBack"}}}
-			},
-			want: writesTurns("m2:failed"),
-		},
 		"claimed: prepares": {
 			edit: func(v *View) { v.turnOf2(tracking.Claimed, nil) },
 			want: outcome{Do: ActPrepare},

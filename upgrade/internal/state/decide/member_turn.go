@@ -39,13 +39,7 @@ func (v *View) advanceTurn(turn tracking.Turn) Step {
 	// that claimed the turn, and the run must not be cancelled.
 	mayPostpone := beforePermission && turn.OldBoot == v.Boot && v.Run.Wish != tracking.Cancel
 	if mayPostpone && v.Local.Busy.Reason != "" {
-		return v.postponeTurn(turn)
-	}
-	if mayPostpone && v.keptWhileBusy() {
-		// The application is idle again, so clear the wait and the extended timeout.
-		return v.TurnStep(v.Self, turn.State, "continues its turn", func(next *tracking.Turn) {
-			next.Budget = min(next.Budget, v.Run.Rules.MemberTimeout)
-		})
+		return v.postponeTurn()
 	}
 
 	switch turn.State {
@@ -78,11 +72,6 @@ func (v *View) advanceTurn(turn tracking.Turn) Step {
 func (v *View) grantedStep(turn tracking.Turn) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{} // the coordinator revokes the grant
-	}
-
-	// An older leader ignores tolerated failures, and grants a failed member another turn.
-	if failure := v.failure(v.Self); failure != nil {
-		return v.FailTurn(turn, failure.Reason, cmp.Or(failure.Text, "has failed in this run before"))
 	}
 
 	oldBoot := v.Boot

@@ -72,7 +72,6 @@ func (m *model) report(w *world, i int, d pend) {
 	r.boot = 0
 	r.bin = p.bin
 	r.trial = p.trial
-	r.released = m.earlier && p.bin == oldBinary
 	r.standing = d.standing
 	r.trials = d.trials
 

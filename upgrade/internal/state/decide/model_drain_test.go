@@ -18,7 +18,7 @@ import (
 //
 // A write is atomic with its decision, as compare-and-swap makes it. The membership and the reports are current, and
 // the record can be written without a quorum. The model omits hooks, failing checks and releases, trials, waves,
-// hand-overs, non-voters, lost commits and older library versions. An operator repeats a blocked rollback in time.
+// hand-overs, non-voters and lost commits. An operator repeats a blocked rollback in time.
 //
 // The invariants and liveness properties:
 //

@@ -14,9 +14,6 @@ import (
 // longAfter exceeds every time limit.
 const longAfter = 24 * time.Hour
 
-// drainFeatures omits features.Watch, so that an upgrade has no leader's trial.
-var drainFeatures = []string{features.Restart, features.Drain}
-
 // rules returns the limits of every run, drain and rolling restart.
 func (s *drainSearch) rules() tracking.Rules {
 	return tracking.Rules{
@@ -81,7 +78,7 @@ func (c *drainCluster) report(i int) tracking.Report {
 	version := c.members[i].version.String()
 
 	r := tracking.Report{
-		Boot: boot, FeaturesOf: boot, Features: drainFeatures, Version: version, Program: version,
+		Boot: boot, FeaturesOf: boot, Features: []string{features.Label}, Version: version, Program: version,
 		Holds: run.Archive.Sums, HoldsFor: run.ID,
 	}
 	if !c.running() {

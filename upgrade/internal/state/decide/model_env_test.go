@@ -2,7 +2,6 @@ package decide
 
 import (
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -315,8 +314,7 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 	w.budget.now--
 
 	for i := range m.n {
-		lacksFeature := m.earlier && w.m[i].bin == oldBinary
-		if !w.healthy(i) || !w.in(i) || lacksFeature {
+		if !w.healthy(i) || !w.in(i) {
 			continue
 		}
 
@@ -335,28 +333,6 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 		}
 		emit(e, &next)
 	}
-}
-
-// nextOfOlderLibrary imitates Next in a library version that preserves tracking.Back without acting on it, and whose
-// trials do not outlive their run.
-func nextOfOlderLibrary(v View) Step {
-	if v.Local.Digest != modelDigest[oldBinary] {
-		return Next(v)
-	}
-
-	v.Reports = maps.Clone(v.Reports)
-	for id, r := range v.Reports {
-		if id != v.Self {
-			r.OnTrial = ""
-			v.Reports[id] = r
-		}
-	}
-
-	carried := v.Run.Back
-	v.Run.Back = tracking.Back{}
-	s := Next(v)
-	s.Run.Back = carried
-	return s
 }
 
 // manualInstalls emits operators installing and starting a binary other than the run's on a member.

@@ -61,8 +61,7 @@ type server struct {
 	owes         bool  // it has restarted in this run, and was not accepted yet
 	rolledBackIn uint8 // number of the run during which it rolled back locally, plus one
 
-	promoted   bool // to a voter
-	downgraded bool // its old binary has an older library version
+	promoted bool // to a voter
 
 	memory
 }
@@ -95,7 +94,6 @@ const (
 type fleetReport struct {
 	reportState
 	written, unready bool
-	serial           bool // the running or target binary lacks wave support
 }
 
 // A fleetModel holds the configuration and interned values of one search.

@@ -125,11 +125,8 @@ func (m *fleetModel) decide(l fleetLook) fleetStep {
 	}
 
 	next := m.next
-	switch {
-	case l.goodbye:
+	if l.goodbye {
 		next = View.LeaveFleet
-	case !m.knows(l.who, l.own, l.own.bin):
-		next = nextOfRelease
 	}
 
 	v := m.view(l)
@@ -174,9 +171,6 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 	case ActNothing:
 		return
 	case ActSwap:
-		if by == byProtocol && m.flickers(&w, i, s) {
-			e.by = byTimeout
-		}
 		e.bad = m.setRun(&w, i, s)
 		p.rewound = false
 	case ActWritePlan:
@@ -272,14 +266,12 @@ func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
 	r.boot = 0
 	r.bin = p.bin
 	r.unready = p.unready
-	r.released = !m.knows(i, *p, p.bin)
 
 	if p.holds {
 		r.holds = run
 	}
 	if int(p.checked) == run {
 		r.checked = run
-		r.serial = r.released || !m.knows(i, *p, target)
 	}
 
 	if news != nil {
@@ -295,7 +287,7 @@ func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
 		}
 	}
 
-	r.trial = p.trial && !r.released
+	r.trial = p.trial
 	p.report = m.reports.id(r)
 }
 

@@ -85,7 +85,7 @@ func (c restartSearch) view(w restartWorld, on *tracking.Restart, i int) View {
 			Healthy: !other.down,
 			Leader:  k == w.leader,
 		})
-		v.Reports[id] = tracking.Report{Boot: boot, FeaturesOf: boot, Features: []string{features.Restart}}
+		v.Reports[id] = tracking.Report{Boot: boot, FeaturesOf: boot, Features: []string{features.Label}}
 	}
 
 	if c.bad && p.stopped {

@@ -146,8 +146,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 func (m *model) confirmed(w *world, v View) Step {
 	s := m.wraps(v)
 	witnesses, _ := v.Witnesses(s)
-	olderLibrary := m.earlier && v.Local.Digest == modelDigest[oldBinary]
-	if len(witnesses) == 0 || olderLibrary {
+	if len(witnesses) == 0 {
 		return s
 	}
 

@@ -81,7 +81,10 @@ func TestModelRolesVariants(t *testing.T) {
 func (m *model) brokenInRoles(v View) Step {
 	switch m.variant {
 	case "no leader's trial":
-		v.Run.Takeover++
+		v.Run.Turns = slices.Clone(v.Run.Turns)
+		for i := range v.Run.Turns {
+			v.Run.Turns[i].LeaderTrial = 0
+		}
 	case "no witnesses":
 		v.Local.Unconfirmed = nil
 	case "one crash":

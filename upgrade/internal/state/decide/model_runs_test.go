@@ -33,8 +33,6 @@ func TestModel(t *testing.T) {
 
 		// A rollback of a run in progress.
 		{size: middle, members: 3, budget: budgets{now: 1}},
-		{size: middle, members: 3, earlier: true, budget: budgets{now: 1}},
-		{size: slow, members: 3, earlier: true, budget: budgets{now: 1, move: 1}},
 		{size: slow, members: 3, budget: budgets{now: 1, cancel: 1}},
 		{size: slow, members: 3, cached: true, budget: budgets{now: 1, move: 1}},
 		{size: slow, members: 3, stray: true, budget: budgets{now: 1, fail: 1}},
@@ -71,7 +69,6 @@ func TestModel(t *testing.T) {
 		{size: slow, members: 3, budget: budgets{crash: 1, retry: 1}},
 		{size: middle, members: 3, budget: budgets{fail: 1, cancel: 1}},
 		{size: middle, members: 2, outage: true, budget: budgets{fail: 1, retry: 1}},
-		{size: slow, members: 3, earlier: true, budget: budgets{fail: 1, retry: 1}},
 		{size: slow, members: 3, budget: budgets{fail: 1, part: 1}},
 		{size: slow, members: 3, budget: budgets{fail: 2, retry: 1}},
 		{size: slow, members: 3, budget: budgets{crash: 1, pause: 1}},
@@ -139,9 +136,6 @@ func (c modelConfig) String() string {
 	}
 	if c.stray {
 		s += ", one strayed"
-	}
-	if c.earlier {
-		s += ", earlier programs"
 	}
 	if c.outage {
 		s += ", outage allowed"

@@ -185,18 +185,14 @@ func canonTime(t time.Time) time.Time {
 	return modelNow
 }
 
-// modelTakeover is Run.Takeover in every view: it only matters whether Turn.LeaderTrial equals it.
-const modelTakeover = 1
-
 // canonRun drops what decides nothing: transcript, texts, counters, times.
 func canonRun(r tracking.Run) tracking.Run {
 	r.Waiting = canonRunWait(r.Waiting)
 
-	takeover := max(r.Takeover, modelTakeover)
 	turns := r.Turns
 	r.Turns = nil
 	for _, turn := range turns {
-		r.Turns = append(r.Turns, canonTurn(turn, turn.LeaderTrial == takeover))
+		r.Turns = append(r.Turns, canonTurn(turn))
 	}
 
 	// Counters.
@@ -247,8 +243,8 @@ func canonRunWait(w *tracking.Waiting) *tracking.Waiting {
 	return nil
 }
 
-// canonTurn is like canonRun, for a turn. awaitsTrial says whether it waits for the trial of the current leader.
-func canonTurn(t tracking.Turn, awaitsTrial bool) tracking.Turn {
+// canonTurn is like canonRun, for a turn.
+func canonTurn(t tracking.Turn) tracking.Turn {
 	t.Since = modelNow
 	t.Began = modelNow
 	t.Budget = time.Hour
@@ -256,11 +252,6 @@ func canonTurn(t tracking.Turn, awaitsTrial bool) tracking.Turn {
 	t.Addr = ""
 	t.From = ""
 	t.Handovers = 0
-
-	t.LeaderTrial = 0
-	if awaitsTrial {
-		t.LeaderTrial = modelTakeover
-	}
 	return t
 }
 
@@ -348,7 +339,6 @@ type reportState struct {
 	ended   uint8  // the binary that the turn result names
 	lost    string // the reason, if the turn result is that the binary was lost
 
-	released bool // the process has no features
 	standing standingState
 	trials   trialReport
 }
@@ -375,10 +365,8 @@ func (s reportState) report(i int) tracking.Report {
 	r.Standing = s.standing.of(r.Boot)
 	s.trials.addTo(&r)
 
-	if !s.released {
-		r.Features = features.OfMembers()
-		r.FeaturesOf = r.Boot
-	}
+	r.Features = []string{features.Label}
+	r.FeaturesOf = r.Boot
 	if s.trial {
 		r.OnTrial = r.Boot
 	}

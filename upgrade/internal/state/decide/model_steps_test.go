@@ -142,7 +142,6 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 
 // judgeDecision judges the decision d of member i by invariants 2, 6, 13, 14 and 19.
 func (m *model) judgeDecision(w *world, i int, d decision) string {
-	olderLibrary := m.earlier && w.m[i].bin == oldBinary
 	grantsLeader := d.grants > 0 && d.grants-1 == int(w.leader)
 
 	switch {
@@ -154,7 +153,7 @@ func (m *model) judgeDecision(w *world, i int, d decision) string {
 		return "2: a restart that nobody permitted leaves less than a quorum"
 	case d.cancels && !m.reportsVersionsCorrectly(w, i):
 		return "14: cancelled, and the line is wrong about who runs what"
-	case d.fails && !olderLibrary && m.unnamed(w, d.named):
+	case d.fails && m.unnamed(w, d.named):
 		return "19: the final line does not name a member that is on trial"
 	case grantsLeader && !m.othersThere(w, int(w.leader)):
 		return "6: the leader is granted its turn before all others are done"

@@ -18,7 +18,6 @@ type modelConfig struct {
 	frozen  bool // members may freeze past the lease of their request without noticing
 	cached  bool // the reports of others may be older than the run
 	stray   bool // one member runs a release that reached no other
-	earlier bool // the old binary does not know that a rollback can follow a cancellation
 	checked bool // begin after all members have passed their checks
 	release release
 	late    bool   // begin when all members but the leader are done
@@ -73,9 +72,6 @@ func newModel(c modelConfig) *model {
 	m.reads.id([modelMax]uint32{})
 
 	m.wraps = Next
-	if c.earlier {
-		m.wraps = nextOfOlderLibrary
-	}
 	if c.variant != "" {
 		m.wraps = m.broken
 	}
@@ -97,7 +93,7 @@ func (m *model) start() world {
 		Rules:   m.plan.Rules,
 	}))
 
-	report := reportState{holds: 1, released: m.earlier}
+	report := reportState{holds: 1}
 	if m.checked {
 		report.checked = 1
 	}
@@ -222,7 +218,6 @@ func (m *model) view(w *world, i int, c choice) View {
 		Run:     m.runs.all[w.run],
 		Reports: map[string]tracking.Report{},
 	}
-	v.Run.Takeover = modelTakeover
 
 	if m.planned(w) {
 		v.Plan = m.plan

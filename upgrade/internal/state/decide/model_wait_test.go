@@ -130,7 +130,6 @@ func (m *model) reactsToRun(w world, i int, emit func(event, *world)) bool {
 
 	p := &w.m[i]
 	v := View{Self: memberName(i), Run: m.runs.all[w.run]}
-	v.Run.Takeover = modelTakeover
 	v.Reports = map[string]tracking.Report{v.Self: m.reports.all[p.report].report(i)}
 
 	turn := v.Run.Turn(v.Self)

@@ -19,14 +19,13 @@ import (
 //	W3   a member that holds a quorum is granted its turn alone, and does not restart while another one does
 //	W4   the leader gets its turn last, and alone
 //	W5   at most MaxDown members are down, and MinAvailable serve: at a grant without all that have a turn, at a
-//	     permission without all that have one. An older leader may overlook those that are down for another reason
+//	     permission without all that have one
 //	W6   no two zones are touched at once
 //	W7   past the budget of failures no member gets a turn or a permission, and the run fails once the other turns
-//	     have ended; within it the run goes on, without those that have failed. An older leader may end it at once
-//	W8   several turns are granted only if the running and the target binary of every participant support waves
+//	     have ended; within it the run goes on, without those that have failed
 //	W9   at rest no member is drained, on trial or left with a bad release, and no run is active unless it is paused
 //	W10  no member gets a turn against the wish of the operator, or beyond PauseAfter
-//	WL   the members cannot go on writing for ever; an older leader may, while the turns go on
+//	WL   the members cannot go on writing for ever
 //
 // FL holds too: the members can always become idle, so every run ends.
 
@@ -56,12 +55,11 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 		return fmt.Sprintf("WL: %s writes a run that says nothing new", memberName(i))
 	}
 
-	released := !m.knows(i, w.m[i], w.m[i].bin)
 	var granted, permitted []int
 	for k := range m.n {
 		was := old.Turn(memberName(k))
 		is := r.Turn(memberName(k))
-		m.count(w, k, was, r, released)
+		m.count(w, k, was, r)
 
 		switch {
 		case is == nil:
@@ -74,7 +72,7 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 	}
 
 	if r.Status != tracking.Working {
-		bad := m.judgeWavesEnd(w, old, r, released)
+		bad := m.judgeWavesEnd(w, old, r)
 		w.tally = tally{}
 		return bad
 	}
@@ -82,14 +80,13 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 		return ""
 	}
 
-	// An older leader may still give permissions past the budget.
 	grants := len(granted) > 0
-	if w.tally.spent && (grants || !released) {
+	if w.tally.spent {
 		return fmt.Sprintf("W7: %v get a turn and %v a permission, past the budget", granted, permitted)
 	}
 
-	bad := []string{m.judgeDown(w, r, grants, released), m.judgeZones(w, r, released)}
-	if grants && !released {
+	bad := []string{m.judgeDown(w, r, grants), m.judgeZones(w, r)}
+	if grants {
 		bad = append(bad, m.judgeWave(w, r, granted), m.judgeConcurrency(w, r, granted))
 	}
 	return m.first(bad...)
@@ -106,7 +103,7 @@ func (m *fleetModel) first(all ...string) string {
 }
 
 // count notes in the tally how the turn of member k ends with the swap for r, if it does.
-func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking.Run, released bool) {
+func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking.Run) {
 	tally := &w.tally
 	if !isOpen(was) || hasBit(tally.failed, k) {
 		return
@@ -115,9 +112,7 @@ func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking
 	is := r.Turn(memberName(k))
 	if is != nil && is.State == tracking.Accepted {
 		tally.accepted++
-		if !released { // an older leader counts no waves
-			tally.ended++
-		}
+		tally.ended++
 		return
 	}
 
@@ -210,11 +205,6 @@ func (m *fleetModel) judgeConcurrency(w *fleetWorld, r *tracking.Run, granted []
 		if failed && slices.Contains(granted, k) {
 			bad = append(bad, fmt.Sprintf("W7: %s has failed, and gets another turn", name))
 		}
-
-		supportsWaves := m.knows(k, p, p.bin) && m.knows(k, p, target)
-		if several && takesPart && !supportsWaves {
-			bad = append(bad, fmt.Sprintf("W8: %v get a turn, and %s does not support waves", granted, name))
-		}
 	}
 	return m.first(bad...)
 }
@@ -237,7 +227,7 @@ func (m *fleetModel) holdsQuorum(w *fleetWorld, k int) bool {
 }
 
 // judgeDown judges how many would be out of service after a grant, or after a permission.
-func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant, released bool) string {
+func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant bool) string {
 	down := 0
 	serving := 0
 	for k, p := range w.m[:m.n] {
@@ -251,9 +241,9 @@ func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant, released b
 			downForTurn = isOpen(turn)
 		}
 
-		// An accepted member serves, even before it has learned of that. An older leader sees only the turns.
+		// An accepted member serves, even before it has learned of that.
 		accepted := p.at == running && turn != nil && turn.State == tracking.Accepted
-		downOtherwise := !p.serving() && !accepted && !released
+		downOtherwise := !p.serving() && !accepted
 
 		if downForTurn || downOtherwise {
 			down++
@@ -271,7 +261,7 @@ func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant, released b
 }
 
 // judgeZones checks the zones at a grant or a permission.
-func (m *fleetModel) judgeZones(w *fleetWorld, r *tracking.Run, released bool) string {
+func (m *fleetModel) judgeZones(w *fleetWorld, r *tracking.Run) string {
 	if !m.waves.rollout.ByZone {
 		return ""
 	}
@@ -279,7 +269,7 @@ func (m *fleetModel) judgeZones(w *fleetWorld, r *tracking.Run, released bool) s
 	current := m.zone(memberIndex(r.Turns[0].Member))
 	for k, p := range w.m[:m.n] {
 		// A member that reports being on trial may restart without a turn.
-		onTrial := p.at == running && m.reports.all[p.report].trial && !released
+		onTrial := p.at == running && m.reports.all[p.report].trial
 		touched := onTrial || r.Turn(memberName(k)) != nil
 		if touched && m.zone(k) != current {
 			return fmt.Sprintf("W6: the zones %s and %s are touched", current, m.zone(k))
@@ -304,9 +294,8 @@ func (m *fleetModel) judgeWavesLeave(w *fleetWorld, i int) string {
 }
 
 // judgeWavesEnd judges the write of r, which ends the working run old.
-func (m *fleetModel) judgeWavesEnd(w *fleetWorld, old, r *tracking.Run, released bool) string {
-	// An older leader may end a failing run at once.
-	mustAwaitTurns := r.Status == tracking.Failed && old.Wish != tracking.Cancel && !released
+func (m *fleetModel) judgeWavesEnd(w *fleetWorld, old, r *tracking.Run) string {
+	mustAwaitTurns := r.Status == tracking.Failed && old.Wish != tracking.Cancel
 
 	for k, p := range w.m[:m.n] {
 		name := memberName(k)
@@ -327,7 +316,7 @@ func (m *fleetModel) judgeWavesEnd(w *fleetWorld, old, r *tracking.Run, released
 		}
 	}
 
-	if r.Reason == reasons.PutBack && !released && !w.tally.spent {
+	if r.Reason == reasons.PutBack && !w.tally.spent {
 		return "W7: the run fails within its budget"
 	}
 	return ""

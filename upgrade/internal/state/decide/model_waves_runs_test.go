@@ -173,12 +173,6 @@ func TestWaveModel(t *testing.T) {
 			budget:  fleetBudgets{join: 1},
 			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}},
 		},
-		{
-			name:    "released target in a fleet",
-			size:    small,
-			members: 3,
-			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, releasedTarget: true},
-		},
 
 		// Clusters.
 		{
@@ -236,62 +230,6 @@ func TestWaveModel(t *testing.T) {
 			members: 3,
 			budget:  fleetBudgets{unhealthy: 1, waveBudgets: waveBudgets{now: 1}},
 			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "v--"},
-		},
-
-		// Clusters in which a binary lacks wave support.
-		{
-			name:    "released target",
-			size:    small,
-			members: 3,
-			budget:  fleetBudgets{unhealthy: 2},
-			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "v--", releasedTarget: true},
-		},
-		{
-			name:    "released member",
-			size:    small,
-			members: 4,
-			budget:  fleetBudgets{waveBudgets: waveBudgets{downgrade: 1}},
-			waves:   waveConfig{rollout: pair, votes: "v---"},
-		},
-		{
-			name:    "released leader",
-			size:    slow,
-			members: 3,
-			budget:  fleetBudgets{join: 1, unhealthy: 1, waveBudgets: waveBudgets{move: 1}},
-			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "v--v", releasedJoins: true},
-		},
-		{
-			name:    "released leader and limits",
-			size:    middle,
-			members: 4,
-			budget:  fleetBudgets{join: 1, waveBudgets: waveBudgets{move: 1}},
-			waves: waveConfig{
-				rollout:       tracking.Rollout{Waves: "3", MaxDown: "2", ByZone: true},
-				votes:         "v---v",
-				zones:         "aaaba",
-				releasedJoins: true,
-			},
-		},
-		{
-			name:    "released leader and promotions",
-			size:    slow,
-			members: 3,
-			budget:  fleetBudgets{join: 1, waveBudgets: waveBudgets{move: 1, promote: 2}},
-			waves:   waveConfig{rollout: tracking.Rollout{Waves: "2"}, votes: "v--v", releasedJoins: true},
-		},
-		{
-			name:    "released leader whose own failure was tolerated",
-			size:    small,
-			members: 2,
-			budget:  fleetBudgets{join: 1, unhealthy: 1, waveBudgets: waveBudgets{move: 1}},
-			waves:   waveConfig{rollout: tolerant, votes: "v-v", releasedJoins: true},
-		},
-		{
-			name:    "released leader and a budget",
-			size:    slow,
-			members: 4,
-			budget:  fleetBudgets{join: 1, unhealthy: 1, waveBudgets: waveBudgets{move: 1}},
-			waves:   waveConfig{rollout: tolerant, votes: "v---v", releasedJoins: true},
 		},
 	} {
 		if !searched(t, c.size) {

@@ -3,12 +3,11 @@ package decide
 import (
 	"slices"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // The search for waves extends that for fleets (model_fleet_test.go) with a Rollout, and with the events that matter
-// only for concurrent turns: clusters, promotions, zones, older library versions, and writes that are lost after their
+// only for concurrent turns: clusters, promotions, zones, and writes that are lost after their
 // local effect. Its invariants are in model_waves_check_test.go. No member catches up here.
 
 // A waveConfig configures a search for waves, together with a fleetConfig.
@@ -19,15 +18,11 @@ type waveConfig struct {
 	// One letter for each member, also for those that join.
 	votes string // v or -; "" in a fleet. With MinAvailable the voters hold no quorum
 	zones string
-
-	releasedJoins  bool // the binary of joining members lacks wave support
-	releasedTarget bool // the new binary lacks wave support
 }
 
 // waveBudgets limit how many more times each external event may occur.
 type waveBudgets struct {
 	promote, move uint8 // a member is promoted in its turn; leadership moves
-	downgrade     uint8 // a member without a turn restarts with an older library version
 	lost          uint8 // a swap, or its reply
 	pause, now    uint8 // the latter is rollback --now
 }
@@ -46,23 +41,11 @@ func (m *fleetModel) zone(i int) string {
 	return m.waves.zones[i : i+1]
 }
 
-// knows reports whether the binary bin of member i supports waves.
-func (m *fleetModel) knows(i int, p server, bin uint8) bool {
-	switch {
-	case m.waves == nil:
-		return true
-	case bin == newBinary:
-		return !m.waves.releasedTarget
-	}
-	return !p.downgraded && (i < m.members || !m.waves.releasedJoins)
-}
-
 // inWaves completes the view of a fleet.
 func (m *fleetModel) inWaves(v *View, l fleetLook) {
 	v.Fleet = !m.isCluster()
 	v.Local.Zone = m.zone(l.who)
 	v.Local.CanCatchUp = false
-	v.Local.OnTrial = v.Local.OnTrial && m.knows(l.who, l.own, l.own.bin)
 	if v.Run.Kind == tracking.KindRollback {
 		v.Local.ReadinessWaived = true
 		v.Local.NotReadyReason = ""
@@ -80,92 +63,9 @@ func (m *fleetModel) inWaves(v *View, l fleetLook) {
 		if !written {
 			continue
 		}
-		reported := m.reports.all[l.reports[k]]
 		r.Zone = m.zone(k)
-		r.Features = features.OfMembers()
-		r.FeaturesOf = r.Boot
-		if reported.released {
-			r.FeaturesOf = "an earlier process"
-		}
-		if r.Checked != nil {
-			r.Checked.Waves = !reported.serial
-		}
 		v.Reports[r.Member] = r
 	}
-}
-
-// nextOfRelease imitates Next as of commit 4e0a1bc. That version preserves Rollout, Wave and Turn.Waiting without
-// reading them, judges each turn as if it were the only one, and treats the loss of its turn as an acceptance.
-func nextOfRelease(v View) Step {
-	if v.Run.Turn(v.Self) == nil {
-		v.Local.RollbackReason = "" // that version reports a rollback only in its turn
-	}
-
-	switch {
-	case v.Local.Trial != nil:
-		return Step{Do: ActAccept}
-	case len(v.Run.Turns) == 0:
-		return seeingOnly(v, "", Next)
-	}
-
-	s := seeingOnly(v, v.Self, View.memberStep)
-	for _, t := range v.Run.Turns {
-		if s.Do == ActNothing {
-			s = seeingOnly(v, t.Member, View.Coordinate)
-		}
-	}
-	return s
-}
-
-// seeingOnly is the step that next decides on if it sees no waves, and no turn but that of member.
-func seeingOnly(v View, member string, next func(View) Step) Step {
-	whole := v.Run
-
-	// Hide what that version does not read.
-	v.Run.Rules.Rollout = tracking.Rollout{}
-	v.Run.Rules.PauseAfter = 0
-	v.Run.Wave = tracking.Wave{}
-	v.Run.Turns = nil
-	if t := whole.Turn(member); t != nil {
-		v.Run.Turns = []tracking.Turn{*t}
-		v.Run.Turns[0].Waiting = nil
-	}
-
-	s := next(v)
-	if s.Do != ActSwap {
-		return s
-	}
-
-	// Restore the hidden fields, which that version preserves.
-	s.Run.Wave = whole.Wave
-	if s.Run.ID == whole.ID {
-		s.Run.Rules = whole.Rules
-	}
-	if s.Run.Status != tracking.Working || len(whole.Turns) == 0 {
-		return s
-	}
-
-	// The other turns stay as they were.
-	changed := s.Run.Turn(member)
-	s.Run.Turns = nil
-	for _, t := range whole.Turns {
-		switch {
-		case t.Member != member:
-			s.Run.Turns = append(s.Run.Turns, t)
-		case changed != nil:
-			changed.Waiting = t.Waiting
-			s.Run.Turns = append(s.Run.Turns, *changed)
-		}
-	}
-	return s
-}
-
-// flickers reports whether s is an older library version replacing one turn's wait reason with another's, which it
-// repeats forever.
-func (m *fleetModel) flickers(w *fleetWorld, i int, s fleetStep) bool {
-	old := m.run(w).Waiting
-	r := m.runs.all[s.run].Waiting
-	return !m.knows(i, w.m[i], w.m[i].bin) && old != nil && r != nil && old.Member != r.Member
 }
 
 // serverEventsInWaves emits the additional external events of server i in a search for waves.
@@ -183,14 +83,6 @@ func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEve
 
 	if int(w.leader) != i && m.votes(&w, i) {
 		try("comes to lead", &w.budget.move, func() { w.leader = int8(i) })
-	}
-	if !inTurn && p.bin == oldBinary {
-		try("comes back as a released program", &w.budget.downgrade, func() {
-			p.downgraded = true
-			p.memory = memory{holds: true}
-			w = m.boot(w, i)
-			m.writeReport(&w, i, nil)
-		})
 	}
 
 	// A step has its local effect, but its write or the reply is lost.

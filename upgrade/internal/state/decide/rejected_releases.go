@@ -9,8 +9,7 @@ import (
 )
 
 // A release counts as rejected from its rollback until a run installs it successfully. Run.Rejected lists the releases
-// that earlier runs rejected. The effect of the current run is derived from the run itself, since an older library
-// version may have coordinated it.
+// that earlier runs rejected. The effect of the current run is derived from the run itself.
 
 // isRejected reports whether version was rolled back, and has not been reinstalled successfully since. It needs no
 // reports.

@@ -37,11 +37,6 @@ func (v *View) nextInRestart() Step {
 		return v.CancelRestart("a run, or a halt of the fleet")
 	}
 
-	// End a drain that an older library version has only marked as cancelled.
-	if restart.Drain && restart.Wish == tracking.Cancel {
-		return v.CancelRestart(restart.CancelledBy)
-	}
-
 	// A member takes its own turn only once its application has started.
 	var ownStep Step
 	hasTurn := restart.Turn != nil && restart.Turn.Member == v.Self
@@ -61,8 +56,8 @@ func (v *View) nextInRestart() Step {
 	return step
 }
 
-// restartIsOvertaken reports whether something else now takes precedence over the rolling restart: a run, which an
-// older library version may start despite the restart, a halt of the fleet, or a write that its database has lost.
+// restartIsOvertaken reports whether something else now takes precedence over the rolling restart: a run, a halt of
+// the fleet, or a write that its database has lost.
 func (v *View) restartIsOvertaken() bool {
 	return v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound
 }

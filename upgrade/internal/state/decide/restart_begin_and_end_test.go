@@ -26,7 +26,7 @@ func TestRestartOfLargeFleet(t *testing.T) {
 			Healthy: true,
 			Leader:  id == v.Self,
 		})
-		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: features.OfMembers()}
+		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: []string{features.Label}}
 	}
 
 	rules := tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}
@@ -69,7 +69,7 @@ func duringRestart(self int, turn *tracking.Turn) View {
 	return restartSearch{members: 3}.view(restartWorld{}, restart, self)
 }
 
-// A member with an older library version may join after the request, and ignores the restart.
+// An old machine image may join after the request, and ignores the restart.
 func TestRestartBesideOlderBinary(t *testing.T) {
 	t.Run("a follower ends a restart that no leader coordinates", func(t *testing.T) {
 		v := duringRestart(1, nil)

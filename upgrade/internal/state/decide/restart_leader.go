@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -21,7 +20,7 @@ func (v *View) coordinateRestart() Step {
 	elapsed := v.Local.Restart.Elapsed
 	timeout := v.restartTimeout()
 	if elapsed >= 2*timeout {
-		// Any member may end the restart now: the leader may have an older library version, which ignores it.
+		// Any member may end the restart now: there may be no leader, or one that hangs.
 		return v.restartTimedOut()
 	}
 	if !v.Leads() {
@@ -138,7 +137,7 @@ func (v *View) unableToRestart(id string) bool {
 	if !v.Fleet {
 		return false
 	}
-	return !v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, features.Restart)
+	return !v.Healthy(id) || v.Reports[id].Presence.Hung || v.LibraryTooOld(id)
 }
 
 // nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.

@@ -25,7 +25,7 @@ func (v *View) KnownObstacle(id, to string, includeChecks bool) *api.Refusal {
 	}
 
 	// The member needs the target's binary, either kept or downloaded. That is known only once it has reported.
-	if running != "" && !slices.Contains(v.versionsOn(id), to) && !v.mayFetch(id, to) {
+	if running != "" && !slices.Contains(v.versionsOn(id), to) && !v.mayFetch(to) {
 		return &api.Refusal{
 			Kind:    api.NotReady,
 			Reason:  reasons.NoPrevious,
@@ -130,23 +130,6 @@ func refuseBlockedRollback(blocking []*api.Refusal, excluded []string, anyRollsB
 // LacksTarget reports whether the reason code means that a member has no binary to roll back to.
 func LacksTarget(reason string) bool {
 	return reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged
-}
-
-// OnlyVoter returns the single voter that remains if the members in without are excluded from a cluster with several
-// voters, and otherwise "". That voter can transfer leadership only to an excluded member.
-func (v *View) OnlyVoter(without []string) string {
-	rest := v.Without(without)
-	voters, _ := rest.Voters()
-	if voters != 1 || v.HasNoSecondVoter() {
-		return ""
-	}
-
-	for _, m := range rest.Members {
-		if m.Voter {
-			return string(m.ID)
-		}
-	}
-	return ""
 }
 
 // Staying returns a phrase such as "m1 stays on 1.0" for each reachable member that r excludes and leaves on another

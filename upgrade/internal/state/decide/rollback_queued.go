@@ -12,14 +12,9 @@ import (
 )
 
 // An operator can request a rollback during an upgrade. The request cancels the run, and is queued in Run.Back with all
-// its options, so the rest follows from the record alone:
-//
-//   - The coordinator starts the rollback at the point where it would otherwise remove the cancelled run. From then on
-//     it is an ordinary run, which fails if a member is unreachable or cannot roll back.
-//   - A coordinator with an older library version removes the cancelled run as usual, but preserves Run.Back as an
-//     unknown field. The next member that understands the field then starts the rollback, whether or not it is the
-//     leader. If no such member is left, all upgraded members have already rolled back.
-//   - The request applies only to its own run, so it lapses if an older library version stages another release first.
+// its options, so the rest follows from the record alone. The coordinator starts the rollback at the point where it
+// would otherwise remove the cancelled run. From then on it is an ordinary run, which fails if a member is unreachable
+// or cannot roll back.
 
 // QueueRollback returns the current run, cancelled and with the rollback request queued to follow it. It returns a
 // refusal if there is no usable rollback target.
@@ -52,6 +47,19 @@ func (v *View) QueueRollback(request tracking.Back) (tracking.Run, error) {
 	text := fmt.Sprintf("cancelling%s; no further member is upgraded, then all roll back to %s", By(request.By), target)
 	run.Add(v.Now, "", "run.cancelling", text)
 	return run, nil
+}
+
+// CheckQueuedRollback returns a refusal if the members cannot roll back to target after the upgrade in progress. Their
+// files are still changing, so it relies on their reports. excluded lists the members that the operator leaves out.
+func (v *View) CheckQueuedRollback(target string, excluded []string) error {
+	var cannot []*api.Refusal
+	for _, id := range v.PossibleRollback().Cannot {
+		const countFailedCheck = false
+		if refusal := v.KnownObstacle(id, target, countFailedCheck); refusal != nil && !v.LibraryTooOld(id) {
+			cannot = append(cannot, refusal)
+		}
+	}
+	return v.CheckRollbackExclusions(cannot, excluded)
 }
 
 // versionBeforeRun returns the last version that ran on all members before the current run, or "" if none is known.
@@ -190,7 +198,7 @@ func StartLine(r *tracking.Run) string {
 		text += ", until " + humanize.Count(n, "member is", "members are") + " upgraded"
 	}
 
-	if why := r.Note().Reason; why != "" { // older library versions show the transcript, but not the note
+	if why := r.Note().Reason; why != "" {
 		text += "; reason: " + why
 	}
 	return text

@@ -75,40 +75,11 @@ func TestQueuedRollback(t *testing.T) {
 			},
 			want: notBegun,
 		},
-		"removed": {
-			before: m2Upgraded,
-			after:  removed,
-			want:   tracking.Working,
-		},
-		"removed, another leads": {
-			before: m2Upgraded,
-			after: func(v *View) {
-				removed(v)
-				v.lead("m3")
-			},
-			want: tracking.Working,
-		},
-		"removed, nobody upgraded": {
-			before: noneUpgraded,
-			after: func(v *View) {
-				removed(v)
-				v.lead("m3")
-			},
-			want: tracking.Working,
-		},
 		"carried along": {
 			before: m2Upgraded,
 			after: func(v *View) {
 				removed(v)
 				v.Run.ID = "T"
-			},
-			want: notBegun,
-		},
-		"removed, and not a member": {
-			before: m2Upgraded,
-			after: func(v *View) {
-				removed(v)
-				v.Members = v.Members[1:]
 			},
 			want: notBegun,
 		},

@@ -16,8 +16,7 @@ import (
 //   - A version that was rolled back (see rejected_releases.go), or is newer than the running one, is a target only if
 //     an operator names it.
 //   - A member that cannot roll back may be excluded, and still counts toward the quorum while it is reachable. If only
-//     one voter rolls back, it must transfer leadership to an excluded member. Older library versions cannot do that,
-//     so the rollback is then refused. See rollback_blocked_by_member.go.
+//     one voter rolls back, it must transfer leadership to an excluded member. See rollback_blocked_by_member.go.
 //   - A finished rollback is not repeated, since a second request may only mean that the reply was lost. If it undid a
 //     release that stopped halfway, the version before is still kept, and an operator can name it.
 
@@ -186,7 +185,7 @@ const ignoreMigration = false
 // own call of NoWayBack to the facts.
 func (v *View) mayRollBack(id, to string, migrated bool) bool {
 	inTurn := v.Run.Turn(id) != nil // its report is incomplete then
-	available := inTurn || slices.Contains(v.versionsOn(id), to) || v.mayFetch(id, to)
+	available := inTurn || slices.Contains(v.versionsOn(id), to) || v.mayFetch(to)
 
 	facts := reversal.Facts{
 		reversal.NoTarget: !available,

@@ -40,7 +40,7 @@ func (v *View) finish(done int) Step {
 // describeFinishedRun returns the part of the final message that states what the finished run has installed, and where.
 func (v *View) describeFinishedRun(run *tracking.Run) string {
 	isRollback := run.Kind == tracking.KindRollback
-	members := namesOrCount(memberIDsWhere(v.Participants(), v.reachedTarget))
+	members := namesOrCount(memberIDsWhere(v.Participants(), v.Finished))
 	took := formatDuration(v.Now.Sub(run.Started))
 
 	text := fmt.Sprintf("finished: %s on %s in %s", Title(run.Archive), members, took)
@@ -84,7 +84,7 @@ func (v *View) describeMissingMembers() string {
 	down := v.unhealthyExcept("")
 	if v.Fleet {
 		// A fleet's unreachable members that had no turn are named above.
-		down = slices.DeleteFunc(down, func(id string) bool { return !v.reachedTarget(id) })
+		down = slices.DeleteFunc(down, func(id string) bool { return !v.Finished(id) })
 	}
 	if len(down) > 0 {
 		text += "; no answer from " + nameMembers(down) + " now"

@@ -1,11 +1,9 @@
 package decide
 
 import (
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -96,31 +94,6 @@ func BenchmarkTenThousandMembersFetchByWave(b *testing.B) {
 		c.reportTo(b)
 		b.ReportMetric(c.firstRestart.Seconds(), "canary-restart-s")
 	}
-}
-
-func TestCannotFetchByWave(t *testing.T) {
-	t.Run("a cluster", func(t *testing.T) {
-		c := newCrowd(t, crowdConfig{members: 3, cluster: true})
-		v := c.view(c.leader)
-
-		const want = "only a fleet"
-		if got := v.CannotFetchByWave(); !strings.Contains(got, want) {
-			t.Errorf("reason %q, want %q in it", got, want)
-		}
-	})
-
-	t.Run("a fleet with an older binary", func(t *testing.T) {
-		c := newCrowd(t, crowdConfig{members: 3})
-		older := string(c.list[2].ID)
-		report := c.reports[older]
-		report.Features = []string{features.Waves}
-		c.reports[older] = report
-		v := c.view(c.leader)
-
-		if got := v.CannotFetchByWave(); !strings.HasPrefix(got, older) {
-			t.Errorf("reason %q, want it to begin with %s", got, older)
-		}
-	})
 }
 
 // Four downloads together take 4.5 minutes, so members are queued for longer than a quarter of MemberTimeout.

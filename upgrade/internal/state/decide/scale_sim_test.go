@@ -145,7 +145,7 @@ func (c *crowd) add() {
 	if follower && c.rollout.FetchByWave {
 		n.local.VerifiedSums = ""
 	} else if !unreachable {
-		report.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
+		report.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0")}
 	}
 
 	c.nodes[id] = n
@@ -334,7 +334,7 @@ func (c *crowd) do(n *node, v View, s Step) {
 // check reports that n has passed its checks.
 func (c *crowd) check(n *node) {
 	report := c.reports[n.id]
-	report.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
+	report.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0")}
 	c.reports[n.id] = report
 
 	n.checked = c.now
@@ -404,7 +404,7 @@ func (c *crowd) report(n *node, v View) {
 	r.Boot = n.boot
 	r.Version = n.local.Version
 	r.Program = n.local.Digest
-	r.Features = features.OfMembers()
+	r.Features = []string{features.Label}
 	r.FeaturesOf = n.boot
 	r.Rejoin = v.Local.Rejoin
 	r.OnTrial = ""

@@ -182,7 +182,6 @@ func (c *scriptCluster) perform(v View, s Step) string {
 			Run:     run.ID,
 			Target:  run.Archive.Version,
 			Version: run.Archive.Version,
-			Waves:   true,
 		}
 		c.shared.report(id, func(r *tracking.Report) { r.Checked = checked })
 		return "run checks"
@@ -266,7 +265,7 @@ func (c *scriptCluster) report(v View) {
 		r.Program = p.Digest
 		r.Previous = p.Previous
 		r.Keeps = []string{LastGood(&v.Run)}
-		r.Features = features.OfMembers()
+		r.Features = []string{features.Label}
 		r.FeaturesOf = p.boot
 
 		r.Holds = p.VerifiedSums

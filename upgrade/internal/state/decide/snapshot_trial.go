@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -103,7 +102,7 @@ func (v *View) canTakeTrialSnapshot(id string) bool {
 	if !member.Voter || member.Leader {
 		return false
 	}
-	return v.Finished(id) && v.Supports(id, features.Snapshot) && v.standing(id).Damaged == ""
+	return v.Finished(id) && v.standing(id).Damaged == ""
 }
 
 // chooseSnapshotFollower returns the member that takes the snapshot of the trial, or "" if none of candidates can do

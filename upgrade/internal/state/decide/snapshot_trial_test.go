@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -25,7 +24,6 @@ func TestSnapshotTrialChoosesAFitFollower(t *testing.T) {
 	damaged := func(r *tracking.Report) {
 		r.Standing = tracking.Standing{Boot: r.Boot, Damaged: "has rejected an entry"}
 	}
-	older := func(r *tracking.Report) { r.Features = []string{features.Watch} }
 
 	for name, c := range map[string]struct {
 		edit         func(*View)
@@ -42,15 +40,10 @@ func TestSnapshotTrialChoosesAFitFollower(t *testing.T) {
 			wantFollower: "m3",
 			wantWarning:  false,
 		},
-		"one lacks the feature": {
-			edit:         func(v *View) { v.report("m2", older) },
-			wantFollower: "m3",
-			wantWarning:  false,
-		},
 		"none is fit": {
 			edit: func(v *View) {
 				v.report("m2", damaged)
-				v.report("m3", older)
+				v.report("m3", damaged)
 			},
 			wantFollower: "",
 			wantWarning:  true,

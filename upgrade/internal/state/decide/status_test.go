@@ -57,7 +57,7 @@ func TestStatusFromAnyMember(t *testing.T) {
 	}
 	for _, id := range []string{"m1", "m2", "m3"} { // all are built with this library version
 		v.report(id, func(r *tracking.Report) {
-			r.Features = features.OfMembers()
+			r.Features = []string{features.Label}
 			r.FeaturesOf = r.Boot
 		})
 	}

@@ -49,7 +49,7 @@ func (v *View) activeTurnTimes(turn *tracking.Turn) *api.StatusTurn {
 }
 
 // loggedTurn reconstructs the times of a member's ended turn from the transcript, or returns nil if the grant is no
-// longer there. Failed turns and older library versions leave no times in the report.
+// longer there. Failed turns leave no times in the report.
 func (v *View) loggedTurn(id string) *api.StatusTurn {
 	var times *api.StatusTurn
 	for _, line := range v.Run.Log {

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A failed turn, or one taken by an older library version, leaves its times only in the transcript.
+// A failed turn leaves its times only in the transcript.
 func TestTurnFromTheTranscript(t *testing.T) {
 	at := func(second int) time.Time { return three().Run.Started.Add(time.Duration(second) * time.Second) }
 

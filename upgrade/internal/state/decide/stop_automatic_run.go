@@ -9,8 +9,7 @@ import (
 )
 
 // An automatic upgrade may wait for an hour, and the conditions that permitted it can change meanwhile. Package
-// autoupdate then raises an objection. The run is cancelled or paused in the ordinary way, so that leaders with older
-// library versions obey.
+// autoupdate then raises an objection. The run is cancelled or paused in the ordinary way.
 
 // Automatic reports whether an upgrade that the update policy started is in progress, and not cancelled.
 func (v *View) Automatic() bool {

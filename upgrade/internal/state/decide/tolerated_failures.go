@@ -10,8 +10,7 @@ import (
 )
 
 // A failure within Rollout.MaxFailures moves from Run.Turns to Wave.Failed, and the run continues. Any other failure
-// stays in Run.Turns until the remaining turns have ended. A leader with an older library version, which ignores
-// MaxFailures, therefore finds it there and ends the run.
+// stays in Run.Turns until the remaining turns have ended.
 
 // maxFailureText is the number of bytes that the run keeps of a failure's text. Only the first maxNamed failures keep
 // any text.
@@ -20,11 +19,6 @@ const maxFailureText = 400
 // handleFailedTurn returns the coordinator's step for a failed turn. It schedules a second turn, tolerates the failure,
 // or fails the run once the other turns have ended. text begins with the member's ID.
 func (v *View) handleFailedTurn(turn tracking.Turn, reason, text string) Step {
-	// A member with a recorded failure has a turn only if a leader with an older binary has granted it another.
-	if v.failure(turn.Member) != nil {
-		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: it has failed before")
-	}
-
 	if v.mayDefer(turn, 0) {
 		return v.deferTurn(turn)
 	}

@@ -19,9 +19,8 @@ import (
 // If a rollback ends the trial, and is then cancelled or fails at another member, the binary stays.
 //
 // The guard's rollback is a restart that passes no gate, so no turn may be active beside it. The member therefore
-// withholds its checks for any new run, and coordinators of every library version grant no turn before they have the
-// checks of all members that are not excluded. A commit is refused meanwhile. An older library version on trial does
-// none of this: the end of its run accepts it.
+// withholds its checks for any new run, and the coordinator grants no turn before it has the checks of all members that
+// are not excluded. A commit is refused meanwhile.
 
 // A Trial is the state of the local binary's trial after that trial has outlived its turn.
 type Trial struct {
@@ -110,7 +109,7 @@ func (v *View) waitForOwnTrial(trial Trial) Step {
 		return Step{} // do not replace another reason, whose author would only write it again
 	}
 
-	// Record the wait here, because an older coordinator would not.
+	// Record the wait here, because only this member knows its deadline.
 	wait := trialWait(v.Self, v.Local.Version)
 	if !trial.RollbackAt.IsZero() {
 		wait.Until = trial.RollbackAt

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -154,34 +153,10 @@ func (v *View) watchesOwnBinary(reported *tracking.LastWord) bool {
 // was not.
 func (v *View) reverted(id string) *tracking.Failure {
 	result := v.TurnResult(id)
-	if result == nil {
+	if result == nil || result.State != tracking.TurnFailed {
 		return nil
 	}
-	if result.State == tracking.TurnFailed {
-		return &tracking.Failure{Member: id, Reason: result.Reason, Text: result.Text}
-	}
-	if v.Run.Kind == tracking.KindRollback || v.Finished(id) { // Finished: the member still runs the run's binary
-		return nil
-	}
-
-	// The upgrade's turn succeeded, but the member no longer runs the binary that the turn installed.
-	if v.Fleet || v.Supports(id, features.Watch) {
-		return nil // such a member reports a lost binary itself, as a failed turn
-	}
-
-	return v.inferLossOfBinary(id, result)
-}
-
-// inferLossOfBinary returns the failure of member id, which no longer runs the binary in its turn result. Older library
-// versions do not report that loss, so its cause is inferred from the running version.
-func (v *View) inferLossOfBinary(id string, result *tracking.LastWord) *tracking.Failure {
-	running := v.runningVersion(id)
-	if running == v.Run.From {
-		text := fmt.Sprintf("rolled back to %s after the trial of %s", running, result.Version)
-		return &tracking.Failure{Member: id, Reason: reasons.PutBack, Text: text}
-	}
-	text := fmt.Sprintf("runs %s, which replaced %s after its trial", running, result.Version)
-	return &tracking.Failure{Member: id, Reason: reasons.WrongDigest, Text: text}
+	return &tracking.Failure{Member: id, Reason: result.Reason, Text: result.Text}
 }
 
 // lateFailure returns a failure of an already accepted member that the run has not recorded yet, or nil if there is
@@ -222,7 +197,7 @@ func (v View) noteLateFailure() Step {
 		return v.tolerate(*failure)
 	}
 
-	// A failed turn makes leaders of every library version revoke the turns that have not restarted, and end the run.
+	// A failed turn makes the coordinator revoke the turns that have not restarted, and end the run.
 	member := failure.Member
 	if v.Run.Turn(member) == nil {
 		v.Run.Turns = append(slices.Clip(v.Run.Turns), v.recreatedTurn(member))

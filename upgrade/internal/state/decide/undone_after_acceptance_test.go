@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -21,9 +20,6 @@ func watching(upgraded ...string) View {
 
 	for id := range v.Reports {
 		v.report(id, func(r *tracking.Report) {
-			r.Features = features.OfMembers()
-			r.FeaturesOf = r.Boot
-			r.Checked.Waves = true
 			if slices.Contains(upgraded, id) {
 				r.Program = "new"
 				r.Version = "2"

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/version"
@@ -9,8 +8,8 @@ import (
 )
 
 // The whole cluster has one rollback target: the last version that ran on all members before the current one. Run.Ran
-// lists the last two such versions, and each member keeps their binaries. The list may be incomplete if an older
-// library version has led. The target is then the version that most members run or keep.
+// lists the last two such versions, and each member keeps their binaries. The list may be incomplete, as in a
+// record from before it existed. The target is then the version that most members run or keep.
 
 // Before returns the last entry of the version history ran that differs from version, or "" if there is none.
 func Before(ran []string, version string) string {
@@ -257,37 +256,4 @@ func (v *View) sharedVersion(ids []string) string {
 		}
 	}
 	return version
-}
-
-// rollbackMismatch returns a message if the rollback would leave member id, which has written report, on a version
-// other than the target. Otherwise it returns "". This can happen with older library versions, which roll back to
-// whichever binary they replaced.
-func (v *View) rollbackMismatch(id string, report tracking.Report) string {
-	if v.Run.Kind != tracking.KindRollback {
-		return ""
-	}
-
-	outcome := v.versionAfterRollback(report)
-	target := v.Run.Archive.Version
-	if outcome == "" || outcome == target {
-		return ""
-	}
-	return fmt.Sprintf("%s would end up running %s instead of %s", id, outcome, target)
-}
-
-// versionAfterRollback returns the version on which the rollback leaves the member that has written report, or "" if
-// that is not known yet. Until the member is done, its checks show which version it will install.
-func (v *View) versionAfterRollback(report tracking.Report) string {
-	if v.isFinished(report) {
-		return report.Version
-	}
-
-	checked := report.Checked
-	if checked == nil || checked.Run != v.Run.ID {
-		return "" // the member has not run its checks yet
-	}
-	if checked.Version != "" {
-		return checked.Version
-	}
-	return report.Version
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The rollback target follows from the cluster's version history. If that is missing, as after an older leader, it
+// The rollback target follows from the cluster's version history. If that is missing, it
 // follows from the members' binaries.
 func TestTargetFromHistory(t *testing.T) {
 	type has [3][]string // for each member, the version that it runs, and then those that it keeps
@@ -237,40 +237,5 @@ func TestRanOnAllButOne(t *testing.T) {
 	if run.Turn("m3") != nil || !waitsForM3 {
 		t.Errorf("turns %+v and wait %+v, want no turn for the unreachable m3, and a wait for it",
 			run.Turns, run.Waiting)
-	}
-}
-
-// An older library version rolls back to the binary that it replaced, or not at all. If that misses the target, the
-// rollback fails before any member is changed.
-func TestRollbackNamesMemberWithOtherTarget(t *testing.T) {
-	for name, checked := range map[string]tracking.Checked{
-		"m3 would roll back to 1.5": {Run: "R", Target: "old", Version: "1.5"},
-		"m3 would keep its binary":  {Run: "R", Target: "new", Version: ""},
-	} {
-		// A rollback from 2 to 1, for which all members have run their checks.
-		v := three()
-		v.Run.Kind = tracking.KindRollback
-		v.Run.From = "2"
-		v.Run.Archive = tracking.Archive{Product: "kvd", Version: "1"}
-		v.Local.Digest = "new"
-		v.Local.Version = "2"
-		for _, id := range v.Plan.Members {
-			v.report(id, func(r *tracking.Report) {
-				r.Program = "new"
-				r.Version = "2"
-				r.Last = nil
-				r.Checked = &tracking.Checked{Run: "R", Target: "old", Version: "1"}
-			})
-		}
-		v.report("m3", func(r *tracking.Report) { r.Checked = &checked })
-
-		run := Next(v).Run
-
-		if run.Status != tracking.Failed || run.FailedMember != "m3" || run.Reason != "NoPrevious" {
-			t.Errorf("%s: the run is %s (%s), want a failure of m3 for NoPrevious", name, run.Status, run.FinalState)
-		}
-		if len(run.Turns) > 0 {
-			t.Errorf("%s: turns %+v, want none", name, run.Turns)
-		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 )
 
 // RunVersion returns the version that the run installs, or "" while that is unknown. For an archive without
-// manifest.json, the version comes from probing the new binary at the start. Older library versions do not record that
-// result, so it is then taken from a member that is done.
+// manifest.json, the version comes from probing the new binary at the start. If the run does not have that
+// result, it is taken from a member that is done.
 func (v *View) RunVersion() string {
 	if v.Run.Archive.Version != "" {
 		return v.Run.Archive.Version

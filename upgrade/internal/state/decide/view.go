@@ -37,8 +37,7 @@ type View struct {
 	// Reports holds each member's latest report, by ID. A follower's control loop reads only its own. A method that
 	// "needs the reports" requires a view with all of them.
 	Reports map[string]tracking.Report
-	// Libraries holds the library versions of the members that have just been asked, by ID. It is for display only: see
-	// [View.Library].
+	// Libraries holds the library versions of the members that have just been asked, by ID. See [View.Library].
 	Libraries map[string]string
 
 	// Fleet reports whether the members are identical replicas that may join and leave at any time.

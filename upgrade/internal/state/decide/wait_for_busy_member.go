@@ -76,30 +76,11 @@ func (v *View) busyWait(id string) *tracking.Waiting {
 	}
 }
 
-// postponeTurn returns the step of a busy member in its turn. It normally releases the turn, so that others go first.
-func (v *View) postponeTurn(turn tracking.Turn) Step {
+// postponeTurn returns the step of a busy member in its turn. It releases the turn, so that others go first.
+func (v *View) postponeTurn() Step {
 	busy := v.Local.Busy
-	wait := v.busyWait(v.Self)
-	if turn.Yields || wait == nil {
-		until := busy.Until.Format(time.RFC3339)
-		text := fmt.Sprintf("puts off its turn, until %s at the latest: %s", until, busy.Reason)
-		return v.dropTurn(v.Self, LineBusy, text)
-	}
-
-	// A leader with an older library version, whose turns lack Yields, would grant the turn again at once. The member
-	// therefore keeps the turn and extends its timeout, and the others wait.
-	step := v.recordWait(wait)
-	if step.Do == ActSwap && turn.Budget > 0 {
-		step.Run.Turn(v.Self).Budget = v.Run.Rules.MemberTimeout + busy.Limit
-	}
-	return step
-}
-
-// keptWhileBusy reports whether the run still shows the local member's turn as waiting for its busy application. Once
-// the application is idle, the member must clear that wait and the extended timeout: see postponeTurn.
-func (v *View) keptWhileBusy() bool {
-	wait := v.waitOf(v.Self)
-	return wait != nil && wait.Reason == reasons.MemberBusy
+	text := fmt.Sprintf("puts off its turn, until %s at the latest: %s", busy.Until.Format(time.RFC3339), busy.Reason)
+	return v.dropTurn(v.Self, LineBusy, text)
 }
 
 // withoutBusy returns the members of due that are not busy, and the wait reason for the first busy one.

@@ -8,15 +8,6 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// mismatchUnlessCheckFailed returns a message if a rollback would leave member id on the wrong version, and otherwise
-// "". It also returns "" if report has a failed check, which takes precedence as the reason to fail the run.
-func (v *View) mismatchUnlessCheckFailed(id string, report tracking.Report) string {
-	if check := report.Checked; check != nil && check.Text != "" {
-		return ""
-	}
-	return v.rollbackMismatch(id, report)
-}
-
 // checkFailed handles the failed prerequisite check c of member id: it tolerates the failure if MaxFailures allows, and
 // otherwise fails the run. done is the number of finished members.
 func (v *View) checkFailed(id string, c tracking.Checked, done int) Step {

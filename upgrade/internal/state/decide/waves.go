@@ -5,15 +5,13 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
 // This file grants turns in waves; docs/reference/waves.md has the rules for operators. Run.Wave counts the turns of
-// the current wave that have ended with a result. A member that leaves is therefore replaced, and turns that an older
-// library version accepted only make a wave longer.
+// the current wave that have ended with a result. A member that leaves is therefore replaced.
 //
 //   - Turns are concurrent only while every participant reports that its running and target binaries support waves.
 //   - While turns are active, the run does not wait at the admission gate, pause for PauseAfter, or fail because of a
@@ -25,7 +23,7 @@ func (v *View) rollout() tracking.Rollout { return v.Run.Rules.Rollout }
 // InWaves reports whether the run may have several turns in flight.
 func (v *View) InWaves() bool { return v.rollout().Waves != "" }
 
-// wave returns the run's wave progress. It ignores a value that an older library version carried over from another run.
+// wave returns the run's wave progress. It ignores a value that is left from another run.
 func (v *View) wave() tracking.Wave {
 	if v.Run.Wave.Of != v.Run.ID {
 		return tracking.Wave{Of: v.Run.ID}
@@ -86,52 +84,10 @@ func (v *View) waveCapacity() int {
 	return min(placesLeft, rollout.MaxInFlight-len(turns))
 }
 
-// serialReason returns why the run must grant one turn at a time despite its waves, or "" if it need not. A binary
-// without wave support would starve among concurrent turns, and treats the end of a run as its acceptance.
-func (v *View) serialReason() string {
-	if why := v.RunsWithoutWaves(); why != "" {
-		return why
-	}
-
-	for _, m := range v.Participants() {
-		id := string(m.ID)
-		check := v.checkResult(id)
-		passed := check != nil && check.Text == ""
-		if passed && !check.Waves {
-			return id + " changes from or to a binary that does not support waves"
-		}
-	}
-	return ""
-}
-
-// RunsWithoutWaves returns a message that names a participant whose running binary is not known to support waves, or ""
-// if there is none.
-func (v *View) RunsWithoutWaves() string {
-	for _, m := range v.Participants() {
-		id := string(m.ID)
-		report := v.Reports[id]
-		if id == v.Self || supports(report, features.Waves) {
-			continue
-		}
-
-		absent := !m.Healthy || report.Boot == ""
-		if v.Fleet && absent {
-			continue // it gets no turn
-		}
-
-		if report.Version == "" {
-			return id + " has not reported its version"
-		}
-		return id + " runs " + report.Version + ", which does not support waves"
-	}
-	return ""
-}
-
 // grantBatch holds the limits and the counts that apply to all turns that one write grants.
 type grantBatch struct {
-	maxTurns      int    // the limit on active turns
-	whySerial     string // why turns must be taken one at a time, or ""
-	extendsCanary bool   // the first member granted is a further canary of the first wave
+	maxTurns      int  // the limit on active turns
+	extendsCanary bool // the first member granted is a further canary of the first wave
 
 	// The numbers of members, for the wave sizes and the transcript.
 	remaining, done, all int
@@ -152,14 +108,6 @@ func (v *View) grantAmong(due []string, laterCount, doneCount, total int) Step {
 		if batch.maxTurns <= 0 {
 			return v.pauseAfter(pauseAfter)
 		}
-	}
-
-	// Members go one at a time if a binary does not support waves.
-	if v.InWaves() {
-		batch.whySerial = v.serialReason()
-	}
-	if batch.whySerial != "" {
-		batch.maxTurns = 1
 	}
 
 	free, busyWait := v.withoutBusy(due)
@@ -309,8 +257,6 @@ func (v *View) logWaveStart(run *tracking.Run, isLeader bool, batch grantBatch) 
 	switch {
 	case isLeader && !v.Standalone():
 		members = "the leader"
-	case batch.whySerial != "":
-		members += "; one at a time, since " + batch.whySerial
 	case wave.Number == 1:
 		members += ", the canary"
 	}
@@ -338,7 +284,6 @@ func (v *View) grantTo(run *tracking.Run, member string, wentEarlier, total int)
 		From:    v.Reports[member].Version,
 		Digest:  v.checkResult(member).Target,
 		Canary:  canary,
-		Yields:  true,
 	})
 
 	text := fmt.Sprintf("has its turn (%d of %d)", position, total)

@@ -25,13 +25,7 @@ func (v *View) StatusWaves() *api.Waves {
 	wave := v.wave()
 	working := v.Run.Status == tracking.Working
 
-	// Before the first wave, checks may be missing, so it is too early to tell whether members go one at a time.
-	serial := ""
-	if working && v.InWaves() && wave.Number > 0 {
-		serial = v.serialReason()
-	}
-
-	waves := v.forecast(v.Run.Rules, wave, v.due(), serial)
+	waves := v.forecast(v.Run.Rules, wave, v.due())
 	waves.Failed = failedMembers(wave)
 	if !working {
 		waves.Left = 0
@@ -57,31 +51,25 @@ func (v *View) due() []string {
 }
 
 // PlanWaves predicts the waves in which a new run with rules would upgrade the members in due. It returns nil if rules
-// has no rollout settings. serial is the reason why members would go one at a time, if any.
-func (v *View) PlanWaves(rules tracking.Rules, due []string, serial string) *api.Waves {
+// has no rollout settings.
+func (v *View) PlanWaves(rules tracking.Rules, due []string) *api.Waves {
 	if rules.Rollout == (tracking.Rollout{}) {
 		return nil
 	}
 
-	skipped := func(id string) bool { return v.Fleet && !v.Healthy(id) }
+	skipped := func(id string) bool { return v.Fleet && !v.CanTakePart(id) }
 	due = slices.DeleteFunc(slices.Clone(due), skipped)
-	return v.forecast(rules, tracking.Wave{}, due, serial)
+	return v.forecast(rules, tracking.Wave{}, due)
 }
 
 // forecast predicts the wave sizes, concurrency and remaining time of a run, for plans and the status. due lists the
-// remaining members, including those with an active turn. whySerial is the reason why members must go one at a time,
-// or "".
-func (v *View) forecast(rules tracking.Rules, current tracking.Wave, due []string, whySerial string) *api.Waves {
+// remaining members, including those with an active turn.
+func (v *View) forecast(rules tracking.Rules, current tracking.Wave, due []string) *api.Waves {
 	settings := rules.Rollout
 	remaining := v.groupRemaining(due)
 	result := &api.Waves{Rollout: settings, Current: current.Number}
 
 	concurrency, limitedBy := v.maxConcurrent(rules)
-	// Without Waves, members go one at a time anyway, which needs no note.
-	if whySerial != "" && settings.Waves != "" {
-		concurrency = 1
-		result.Notes = append(result.Notes, "one member at a time: "+whySerial)
-	}
 
 	// List the sizes of the past waves, then of the coming ones, and last the leader's wave of one.
 	coming := v.predictWaves(settings, current, remaining, concurrency)
@@ -92,10 +80,10 @@ func (v *View) forecast(rules tracking.Rules, current tracking.Wave, due []strin
 	result.AtOnce = min(concurrency, max(coming.largestGroup, len(v.Run.Turns)))
 
 	// Explain what slows the run down.
-	if whySerial == "" && coming.largestGroup > concurrency {
+	if coming.largestGroup > concurrency {
 		result.Notes = append(result.Notes, fmt.Sprintf("at most %d at a time: %s", concurrency, limitedBy))
 	}
-	if whySerial == "" && remaining.voters > 0 && settings.Waves != "" {
+	if remaining.voters > 0 && settings.Waves != "" {
 		result.Notes = append(result.Notes, "voters are upgraded one at a time, after the other members")
 	}
 	if withoutZone := remaining.zones[""]; settings.ByZone && withoutZone > 0 {

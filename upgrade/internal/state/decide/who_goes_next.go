@@ -69,9 +69,6 @@ func (v *View) grant() Step {
 		}
 
 		report := v.Reports[id]
-		if mismatch := v.mismatchUnlessCheckFailed(id, report); mismatch != "" {
-			return v.failNotReady(id, reasons.NoPrevious, mismatch, done)
-		}
 		if v.isFinished(report) {
 			done++
 			continue
@@ -81,6 +78,9 @@ func (v *View) grant() Step {
 		check := report.Checked
 		if check == nil || check.Run != v.Run.ID {
 			return v.waitForCheck(member)
+		}
+		if why := v.WhyLibraryTooOld(id); why != "" { // it has joined, or was replaced, since the start
+			return v.failNotReady(id, reasons.EarlierVersion, why, done)
 		}
 		if check.Text != "" {
 			return v.checkFailed(id, *check, done)

@@ -29,6 +29,7 @@ const (
 	Migrated     Obstacle = "migrated"      // NoWayBack was called, here or in the fleet
 	Barrier      Obstacle = "barrier"       // a barrier file would keep the target from starting
 	Revoked      Obstacle = "revoked"       // a key that signed the target is no longer trusted
+	OlderLibrary Obstacle = "older-library" // the target's library is too old for this one
 	Unreadable   Obstacle = "unreadable"    // the Readable hook objects
 	Unanswered   Obstacle = "unanswered"    // the Readable hook has given no answer
 	Unvouched    Obstacle = "unvouched"     // nobody vouches for a database or, after run and bake time, for any data
@@ -90,7 +91,7 @@ func (o Occasion) obstacles() []Obstacle {
 		// The target was serving moments ago.
 		return []Obstacle{Disabled, Migrated, Unreadable, NoTarget}
 	case AfterAcceptance:
-		return []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, Noted, Unvouched, Unreadable, Unanswered}
+		return []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, OlderLibrary, Noted, Unvouched, Unreadable, Unanswered}
 	case AfterRollback:
 		// The target has read this version's data before. But an operator has left it, perhaps for a good reason.
 		return []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, Noted, Withdrawn, Failed, Alarmed, DataRestored}

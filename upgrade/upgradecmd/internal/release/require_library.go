@@ -18,7 +18,7 @@ const opaque = "it is compressed, obfuscated or not a Go binary"
 // Only then does a failed search for this library prove that the binary lacks it.
 func isPlainGo(f archive.PackFile) bool {
 	binary := features.Binary{Open: func() (io.ReadCloser, error) { return open(f) }}
-	plain, _ := binary.Supports(features.BuildSettings)
+	plain, _ := binary.IsPlainGo()
 	return plain
 }
 

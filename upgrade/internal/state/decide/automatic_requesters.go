@@ -2,7 +2,7 @@ package decide
 
 import "strings"
 
-// The record has no separate field for the kind of requester: every library version recognizes the engine's own
+// The record has no separate field for the kind of requester: every member recognizes the engine's own
 // requests by the start of Run.By. ByBakeTime, ByAnalysis and ByMemory are therefore stored identifiers, and must not
 // change. The explanation that follows them may.
 

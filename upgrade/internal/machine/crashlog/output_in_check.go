@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 )
 
-// The output of a failed probe has no field of its own: it is appended to the text of the check. Older library versions
-// write and parse the same format, so it must not change.
+// The output of a failed probe has no field of its own: it is appended to the text of the check. Other members and
+// the commands parse it, so the format must not change.
 
 // Suffix encodes a failed binary's output for appending to the message of a pre-upgrade check, which has no separate
 // field for it. It returns "" if there are none.
