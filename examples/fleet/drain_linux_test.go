@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/reboottest"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -99,32 +97,6 @@ func TestDrainedMemberIsEvicted(t *testing.T) {
 	operator.do("cancel")
 	operator.awaitNoDrain()
 	operator.beginDrain().Expect(exitOK)
-}
-
-// A released binary would not respect a reservation, so no member can be drained while one runs it.
-func TestEarlierRefusesDrains(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	t.Parallel()
-	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
-		if committest.Before(committest.Sixth, commit) {
-			return // later releases know drains
-		}
-
-		f := newFleet(t, sharedPostgres(t).URL(), quick).grow(2)
-		released := committest.Build(t, shared.dir, commit, "examples/fleet", "main.version="+v0)
-		old := f.machine(v0)
-		check(t, os.Remove(old.binary()))
-		check(t, copyFile(released, old.binary(), 0o755))
-		old.boot()
-		f.settled(v0, f.members...)
-
-		current := f.members[0]
-		current.beginDrain().Expect(exitRefused, reasons.EarlierVersion, old.ID)
-		current.beginDrain(old.ID).Expect(exitRefused, reasons.EarlierVersion, old.ID)
-		if s := f.settled(v0, f.members...); s.RollingRestart != nil {
-			t.Errorf("a refused drain is in the record: %+v", s.RollingRestart)
-		}
-	})
 }
 
 // beginDrain starts the command drain on the member's machine.

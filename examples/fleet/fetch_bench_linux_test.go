@@ -3,67 +3,41 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // BenchmarkFetchByWave times "upgrade FILE --waves 1,5%,25%" on real servers behind a HAProxy, from the beginning of
 // the command, with default settings and without the canary's hold. With --fetch-by-wave, the canary of the large
 // fleet should restart within 1.5 times the time that it takes in the small one. The large fleet should finish within
-// 0.85 times the time that commit 7fdcf13 takes. No request should fail. 100 members need 10 GB of disk:
+// 0.85 times the time that it takes without the flag. No request should fail. 100 members need 10 GB of disk:
 //
 //	go -C examples/fleet test -run '^$' -bench FetchByWave/members=100 -benchtime 1x -timeout 1h -v
 func BenchmarkFetchByWave(b *testing.B) {
 	for _, n := range []int{20, 100} {
 		b.Run(fmt.Sprintf("members=%d", n), func(b *testing.B) {
-			var small, large, released uploadTimes
+			var small, large, atOnce uploadTimes
 			current := func(b *testing.B, n int) uploadTimes {
 				return timeUpload(b, n, binaryPath(b, v0), release(v1),
 					"--fetch-by-wave", "--skip-check", "canary-analysis")
 			}
 			b.Run("against=10", func(b *testing.B) { small = current(b, 10) })
-			b.Run("against=7fdcf13", func(b *testing.B) {
-				binary, archive := releasedPair(b)
-				released = timeUpload(b, n, binary, archive)
+			b.Run("against=all-at-once", func(b *testing.B) {
+				atOnce = timeUpload(b, n, binaryPath(b, v0), release(v1), "--skip-check", "canary-analysis")
 			})
 			b.Run("by-wave", func(b *testing.B) {
 				large = current(b, n)
-				if small.canary > 0 && released.finished > 0 {
+				if small.canary > 0 && atOnce.finished > 0 {
 					b.ReportMetric(large.canary.Seconds()/small.canary.Seconds(), "canary-ratio")
-					b.ReportMetric(large.finished.Seconds()/released.finished.Seconds(), "finished-ratio")
+					b.ReportMetric(large.finished.Seconds()/atOnce.finished.Seconds(), "finished-ratio")
 				}
 			})
 		})
 	}
-}
-
-// releasedPair returns the binary of v0 and the signed archive of v1, both built with commit 7fdcf13.
-func releasedPair(b *testing.B) (binary, archive string) {
-	tool, dir := binaryPath(b, v0), b.TempDir()
-	build := func(version string) string {
-		return committest.Build(b, shared.dir, committest.Third, "examples/fleet", "main.version="+version)
-	}
-	bin, archive := filepath.Join(dir, v1, "bin", runtime.GOOS, runtime.GOARCH), filepath.Join(dir, v1+".zip")
-	check(b, os.MkdirAll(bin, 0o755))
-	check(b, copyFile(build(v1), filepath.Join(bin, "shop"), 0o755))
-	for _, args := range [][]string{
-		{"upgrade", "pack", "--stored", "--version", v1, "--counter", "2", "--out", archive, filepath.Join(dir, v1)},
-		{"upgrade", "sign", "--key", filepath.Join(shared.dir, "release.key"), archive},
-	} {
-		if out, err := exec.Command(tool, args...).CombinedOutput(); err != nil {
-			b.Fatalf("%v: %v\n%s", args, err, out)
-		}
-	}
-	return build(v0), archive
 }
 
 // uploadTimes count from the beginning of the command.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -35,42 +34,33 @@ func TestFetchByWave(t *testing.T) {
 	f.settled(v2, f.members...)
 }
 
-// A released binary joins a fleet that has staged a release by wave, and comes to lead it. If it is too old to fetch
-// by wave, plan reports that, and all members fetch the release at once.
+// The oldest library version joins a fleet that has staged a release by wave, and comes to lead it.
 func TestEarlierLeadsAFetchByWave(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
-		f := newFleet(t, sharedPostgres(t).URL(), quick).grow(3)
-		current := f.except()
-		current[0].do("stage", release(v1), "--fetch-by-wave")
-		released := f.machineWith(committest.Build(t, shared.dir, commit, "examples/fleet", "main.version="+v0))
-		released.Heartbeat = leaderHeartbeat
-		released.boot()
-		f.settled(v0, f.members...)
-		byWave := !committest.Before(commit, committest.Fourth)
-		plan := released.ID + " runs " + v0 + ", which cannot fetch"
-		if byWave {
-			plan = "in the order of their waves"
-		}
-		wantContains(t, oneLine(current[0].do("plan", release(v1), "--fetch-by-wave")), plan)
-		for _, m := range current {
-			m.terminate()
-		}
-		released.awaitSoleMember()
-		for _, m := range current {
-			m.boot()
-		}
-		f.settled(v0, f.members...)
-		current[0].do("start", "--waves", "1,2", "--pause-after", "1")
-		released.awaitStatus("the run pauses while it leads", func(s upgrade.Status) bool {
-			lacks := slices.ContainsFunc(s.Members, func(m upgrade.StatusMember) bool { return !m.Holds })
-			return s.Paused != nil && s.Leader.Member == released.ID && (byWave || !lacks)
-		})
-		current[0].do("resume")
-		if s := current[0].ends("finished"); strings.Contains(*s.FinalState, "skipped") {
-			t.Error(*s.FinalState)
-		}
-		f.settled(v1, f.members...)
+	f := newFleet(t, sharedPostgres(t).URL(), quick).grow(3)
+	current := f.except()
+	current[0].do("stage", release(v1), "--fetch-by-wave")
+	released := f.releasedMachine(committest.Oldest, v0)
+	released.Heartbeat = leaderHeartbeat
+	released.boot()
+	f.settled(v0, f.members...)
+	wantContains(t, oneLine(current[0].do("plan", release(v1), "--fetch-by-wave")), "in the order of their waves")
+	for _, m := range current {
+		m.terminate()
+	}
+	released.awaitSoleMember()
+	for _, m := range current {
+		m.boot()
+	}
+	f.settled(v0, f.members...)
+	current[0].do("start", "--waves", "1,2", "--pause-after", "1")
+	released.awaitStatus("the run pauses while it leads", func(s upgrade.Status) bool {
+		return s.Paused != nil && s.Leader.Member == released.ID
 	})
+	current[0].do("resume")
+	if s := current[0].ends("finished"); strings.Contains(*s.FinalState, "skipped") {
+		t.Error(*s.FinalState)
+	}
+	f.settled(v1, f.members...)
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A cluster upgrades from the last released commit whose alarms end with their run, and then to another binary of that
-// commit. The release in between crashes on one member.
+// A cluster upgrades from the oldest library version, and then to another binary with it. The release in between
+// crashes on one member.
 func TestEarlierAlarm(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	released := func(n int) string {
-		return committest.Build(t, sharedDir, committest.Fifth, "examples/raftserver", "main.version="+versionName(n))
+		return committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+versionName(n))
 	}
 	c := newTestCluster(t)
 	c.begin(released(0))

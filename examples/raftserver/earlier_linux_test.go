@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"testing"
 	"time"
 
@@ -25,14 +24,10 @@ type statusSummary struct {
 	Members                string
 }
 
-// A cluster with an older library version upgrades to the current one, rolls back and upgrades again, using the
-// commands of both. Clients read and write throughout, and no write is lost.
+// A cluster with the oldest library version runs mixed, upgrades to the current one with its own commands, rolls back
+// and upgrades again. Clients read and write throughout, and no write is lost.
 func TestEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	committest.Each(t, testEarlier)
-}
-
-func testEarlier(t *testing.T, commit string) {
 	ctx := t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -42,7 +37,7 @@ func testEarlier(t *testing.T, commit string) {
 	}
 	d := newTestDemo(t)
 	dir := d.Dir
-	old := committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld)
+	old := committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+demoOld)
 	now := filepath.Join(dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
 	must(copyFile(old, d.Binary))
 	must(d.Build(ctx, now, module, "main.version="+demoNew))
@@ -90,8 +85,7 @@ func testEarlier(t *testing.T, commit string) {
 		}
 	}
 
-	// Halfway through, an upgraded member receives a rollback request while an older one coordinates. The oldest
-	// library version does not support that request.
+	// Halfway through, an upgraded member receives a rollback request while an older one coordinates.
 	order(now, d.nodes[0], "stage", d.archive)
 	order(now, d.nodes[0], "start")
 	order(now, d.upgraded(ctx, t), "rollback", "--now", "--yes", "--watch")
@@ -102,15 +96,11 @@ func testEarlier(t *testing.T, commit string) {
 	}
 	order(old, d.nodes[1], "unstage", "--yes")
 
-	order(now, d.nodes[0], "stage", d.archive)
-	switchVersion(now, "upgrade", demoOld, demoNew, "start", "--watch")
+	order(old, d.nodes[0], "stage", d.archive)
+	switchVersion(old, "upgrade", demoOld, demoNew, "start", "--watch")
 	switchVersion(old, "rollback", demoNew, demoOld, "rollback", "--yes", "--watch")
-	order(old, d.nodes[1], "unstage", "--yes") // otherwise the next rollback would refer to the same run
-	forward := []string{"rollback", "--yes", "--watch"}
-	if !committest.Before(commit, committest.Third) {
-		forward = append(forward, "--to", demoNew) // a version that was rolled back must be named
-	}
-	switchVersion(now, "rollback", demoOld, demoNew, forward...)
+	order(old, d.nodes[0], "stage", d.archive)
+	switchVersion(now, "upgrade", demoOld, demoNew, "start", "--watch")
 	order(old, d.nodes[2], "commit", "--yes")
 
 	d.lostNothing(t)
@@ -146,58 +136,4 @@ func summarize(t *testing.T, status []byte) statusSummary {
 		got.Members += fmt.Sprintf("%s runs %s and keeps %s; ", m.ID, m.Version, keeps)
 	}
 	return got
-}
-
-// One member has this library and starts the upgrade, which an older library version coordinates. Another crashes in
-// the bake time and rolls back to that version, which may be too old to report why. The others follow.
-func TestEarlierBake(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	t.Parallel()
-	committest.Each(t, func(t *testing.T, commit string) {
-		ctx, d := t.Context(), newTestDemo(t)
-		must := func(err error) {
-			t.Helper()
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-		runs := func(n *node, version string) {
-			t.Helper()
-			limit, cancel := context.WithTimeout(ctx, waitLimit)
-			defer cancel()
-			for i, err := n.info(limit, n.fresh); err != nil || i.Version != version; i, err = n.info(limit, n.fresh) {
-				must(wait.For(limit, 50*time.Millisecond))
-			}
-		}
-		now := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-		must(copyFile(committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld), d.Binary))
-		must(d.Build(ctx, now, module, "main.version="+demoNew))
-		must(d.sign(ctx))
-		must(d.start(ctx))
-		must(d.awaitHealthy(ctx))
-		crashing, first := d.nodes[0], d.nodes[2]
-		first.stop()
-		must(d.Build(ctx, first.binary, module, "main.version="+demoOld))
-		must(first.start())
-		must(first.awaitServing(ctx))
-		must(d.awaitHealthy(ctx))
-		for _, line := range []string{"stage " + d.archive, "plan --bake-time 1h", "start --bake-time 1h --watch"} {
-			// With more endpoints, an older member would answer whenever this one is slow.
-			out, err := d.runCommand(t, now, first, append(strings.Fields(line), "--endpoint", first.url)...)
-			_, bake, _ := strings.Cut(string(out), "\nAfter ")
-			warns := strings.Contains(bake, "earlier version of the library")
-			if err != nil || strings.HasPrefix(line, "plan") && warns != committest.Before(commit, committest.Third) {
-				t.Fatalf("%s: %v\n%s", line, err, out)
-			}
-		}
-		for range 3 {
-			runs(crashing, demoNew)
-			p := crashing.running()
-			crashing.kill()
-			<-p.Ended
-		}
-		for _, n := range d.nodes {
-			runs(n, demoOld)
-		}
-	})
 }

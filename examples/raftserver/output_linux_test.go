@@ -9,7 +9,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
@@ -68,19 +67,13 @@ func TestEarlierOutput(t *testing.T) {
 		}
 		return nil
 	}))
-	var inUse sync.Mutex // the commits take turns on that member
-	committest.Each(t, func(t *testing.T, commit string) {
-		released := committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld)
-		inUse.Lock()
-		defer inUse.Unlock()
-		other.stop()
-		must(t, os.Remove(other.binary))
-		must(t, copyFile(released, other.binary))
-		must(t, other.start())
-		must(t, other.awaitServing(ctx))
-		want := !committest.Before(commit, committest.Third)
-		if _, text := status(t, other); bytes.Contains(text, []byte(words)) != want {
-			t.Errorf("the released member shows the panic: %t, want %t: %s", !want, want, text)
-		}
-	})
+	released := committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+demoOld)
+	other.stop()
+	must(t, os.Remove(other.binary))
+	must(t, copyFile(released, other.binary))
+	must(t, other.start())
+	must(t, other.awaitServing(ctx))
+	if _, text := status(t, other); !bytes.Contains(text, []byte(words)) {
+		t.Errorf("the released member does not show the panic: %s", text)
+	}
 }

@@ -28,7 +28,7 @@ func TestRollbackTime(t *testing.T) {
 		}
 		t.Run(kind+"/"+test.name, func(t *testing.T) {
 			var took []time.Duration
-			for _, library := range []string{committest.Sixth, "current"} {
+			for _, library := range []string{committest.Oldest, "current"} {
 				t.Run(library[:7], func(t *testing.T) {
 					took = append(took, timeRollback(t, library, breaks[test.name], test.operator).Round(100*time.Millisecond))
 				})
@@ -51,7 +51,7 @@ func timeRollback(t *testing.T, library string, b breakage, operator bool) time.
 	}
 
 	binary := func(n int, fault faults.Kind) string {
-		if library != committest.Sixth {
+		if library != committest.Oldest {
 			return c.write("built/"+versionName(n), n, fault)
 		}
 		return committest.Build(t, sharedDir, library, "examples/raftserver", "main.version="+versionName(n), "main.spoilt="+string(fault))

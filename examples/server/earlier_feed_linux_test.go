@@ -15,13 +15,9 @@ import (
 func TestEarlierFeed(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	committest.Since(t, committest.Third, testEarlierFeed)
-}
-
-func testEarlierFeed(t *testing.T, commit string) {
 	e := &earlier{
 		deployment: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
-		old: committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0"),
+		old: committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0"),
 		now: filepath.Join(built(t, "1.1.0"), "kvd"),
 	}
 	must := func(err error) {

@@ -15,28 +15,24 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // statusSummary summarizes a status: the run, and the server's current and previous version.
 type statusSummary struct{ Status, Kind, From, To, Runs, Keeps string }
 
-// A server with an older library version upgrades to the current one, rolls back, upgrades again, and recovers from a
-// faulty release. Each version reads the other's data, record and journal, and their commands report the same status.
+// A server with the oldest library version recovers from a faulty release, upgrades to the current one with its own
+// commands, rolls back and forward, and upgrades again. Each version reads the other's data, record and journal, and
+// their commands report the same status.
 func TestEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	committest.Each(t, testEarlier)
-}
-
-func testEarlier(t *testing.T, commit string) {
 	matrix := tiertest.NewMatrix(t, "hand-over")
 	for method, why := range map[string]string{"exec": `exit status 3`, "hand-over": `exited with status 3`} {
 		matrix.Run(method, func(t *testing.T) {
 			t.Parallel()
-			old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
-			kvctl := committest.Build(t, builds.dir, commit, "examples/server/kvctl", "main.version=1.0.0")
+			old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
+			kvctl := committest.Build(t, builds.dir, committest.Oldest, "examples/server/kvctl", "main.version=1.0.0")
 			e := &earlier{
 				deployment: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
 				old: old, now: filepath.Join(built(t, "1.1.0"), "kvd"),
@@ -57,50 +53,28 @@ func testEarlier(t *testing.T, commit string) {
 			e.write("after it was put back")
 
 			e.upload("system/upgrade/stage", packed(t, "1.1.0", 2, e.key, nil)).ok(t, http.StatusCreated)
-			e.switchVersion(e.now, statusSummary{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
-			e.featuresAreOwn(true)
-			e.switchVersion(e.old, statusSummary{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes", "--watch=false")
-			e.featuresAreOwn(!committest.Before(commit, committest.Third))
-			e.runCommand(e.old, "unstage", "--yes") // otherwise the next rollback would refer to the same run
-			forward := []string{"rollback", "--yes", "--watch=false"}
-			if !committest.Before(commit, committest.Third) {
-				forward = append(forward, "--to", "1.1.0") // a version that was rolled back must be named
-			}
-			e.switchVersion(e.now, statusSummary{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, forward...)
+			upgraded := statusSummary{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}
+			rolledBack := statusSummary{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}
+			rolledForward := statusSummary{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}
+			e.switchVersion(e.old, upgraded, "start")
+			e.switchVersion(e.old, rolledBack, "rollback", "--yes", "--watch=false")
+			e.switchVersion(e.now, rolledForward, "rollback", "--yes", "--watch=false", "--to", "1.1.0")
+			e.switchVersion(e.now, rolledBack, "rollback", "--yes", "--watch=false", "--to", "1.0.0")
+
+			e.upload("system/upgrade/stage", packed(t, "1.1.0", 2, e.key, nil)).ok(t, http.StatusCreated)
+			e.switchVersion(e.old, upgraded, "start")
 			e.runCommand(e.old, "commit", "--yes")
 			e.until("the way back is given up", func() bool { return digestOf(t, e.beside(".kvd.previous")) == "" })
 		})
 	}
 }
 
-// featuresAreOwn checks that the member's report lists features, and whether the running process wrote them. An older
-// library version preserves the list when it writes its report.
-func (e *earlier) featuresAreOwn(want bool) {
-	e.t.Helper()
-	path := filepath.Join(e.t.TempDir(), "record")
-	copyFile(e.t, filepath.Join(e.data, "upgrade.json"), path) // the server has locked its own
-	record, err := tracking.NewFile(path)
-	if err != nil {
-		e.t.Fatal(err)
-	}
-	defer record.Close()
-	data, _, err := record.Load(e.t.Context(), tracking.MemberKey(e.status().ObservedBy))
-	r, invalid := tracking.DecodeReport(data)
-	if err != nil || invalid != nil || len(r.Features) == 0 || (r.FeaturesOf == r.Boot) != want {
-		e.t.Errorf("the report is %s: %v, %v", data, err, invalid)
-	}
-}
-
-// After an operator manually restores a binary with an older library version, because the release hangs, that binary
+// After an operator manually restores a binary with the oldest library version, because the release hangs, that binary
 // does not install the release again.
 func TestEarlierManualRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	committest.Each(t, testEarlierManualRollback)
-}
-
-func testEarlierManualRollback(t *testing.T, commit string) {
-	old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
+	old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	copyFile(t, old, h.binary)
 	h.env = unsupervised(h.marked())
@@ -117,11 +91,7 @@ func testEarlierManualRollback(t *testing.T, commit string) {
 	}
 	copyFile(t, old, h.binary)
 	h.serve()
-	why := "installed manually"
-	if committest.Before(commit, committest.Fourth) {
-		why = "put in place by hand"
-	}
-	if s := h.outcome(); s.Status != "failed" || !strings.Contains(*s.FinalState, why) {
+	if s := h.outcome(); s.Status != "failed" || !strings.Contains(*s.FinalState, "installed manually") {
 		t.Errorf("the run ended as %s: %s", s.Status, describeRun(s))
 	}
 	if digestOf(t, h.binary) != digestOf(t, old) {

@@ -11,17 +11,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// A rollback puts an older library version on trial, which may not know that its watchdog holds the sockets. A client
-// that connects right after it crashes is still served, by the restored binary. After a stop, the port is free for the
-// next start.
+// A rollback puts the oldest library version on trial. A client that connects right after it crashes is still served,
+// by the restored binary. After a stop, the port is free for the next start.
 func TestEarlierWatchdog(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	committest.Each(t, testEarlierWatched)
-}
-
-func testEarlierWatched(t *testing.T, commit string) {
-	old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
+	old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
 	for name, signal := range map[string]syscall.Signal{"dies": syscall.SIGKILL, "is stopped": syscall.SIGTERM} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

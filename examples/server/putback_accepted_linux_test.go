@@ -94,7 +94,7 @@ func TestPutBackAcceptedDead(t *testing.T) {
 func TestEarlierPutBackAcceptedDead(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	committest.Each(t, putBackDead)
+	putBackDead(t, committest.Oldest)
 }
 
 func putBackDead(t *testing.T, commit string) {

@@ -31,14 +31,12 @@ func TestPutBackCommand(t *testing.T) {
 	}
 }
 
-// The previous binary or the hung one has an older library version. The oldest has no put-back command.
+// The previous binary or the hung one has the oldest library version.
 func TestEarlierPutBackCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	committest.Each(t, func(t *testing.T, commit string) {
-		t.Run("watches", putBackCase{before: commit, by: "kvd", starts: startedByWatchdog}.run)
-		t.Run("hangs", putBackCase{next: commit, by: ".kvd.previous", starts: startedByWatchdog}.run)
-	})
+	t.Run("watches", putBackCase{before: committest.Oldest, by: "kvd", starts: startedByWatchdog}.run)
+	t.Run("hangs", putBackCase{next: committest.Oldest, by: ".kvd.previous", starts: startedByWatchdog}.run)
 }
 
 const startedByWatchdog = "the watchdog has started it"

@@ -169,20 +169,16 @@ func TestSystemdRollingRestart(t *testing.T) {
 	}
 }
 
-// An older library version hands over to the current one, and back. If a release fails, before or after it serves, the
+// The oldest library version hands over to the current one, and back. If a release fails, before or after it serves, the
 // previous binary keeps serving. The remaining process is always a child of systemd.
 func TestSystemdEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	committest.Each(t, testSystemdEarlier)
-}
-
-func testSystemdEarlier(t *testing.T, commit string) {
 	ways := []faults.Kind{faults.ExitsAtOnce, faults.Start}
 	old := func(version string, way faults.Kind) string {
-		return committest.Build(t, builds.dir, commit, "examples/server", "main.version="+version, "main.spoilt="+string(way))
+		return committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version="+version, "main.spoilt="+string(way))
 	}
-	first := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
+	first := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
 	u := startUnitOf(t, first, "kvd-handover.service", "--min-healthy 200ms --confirm-timeout 1m")
 	for n, way := range ways {
 		u.expectRollback(build{version: "1.1.0", fault: way}, uint64(2+n), "1.0.0")
@@ -200,11 +196,7 @@ func testSystemdEarlier(t *testing.T, commit string) {
 	}
 	u.rollsBack("1.0.0", "")
 	u.ownsMain()
-	query := ""
-	if !committest.Before(commit, committest.Fourth) {
-		query = "?to=1.1.0" // a version that was rolled back must be named
-	}
-	u.rollsBack("1.1.0", query)
+	u.rollsBack("1.1.0", "?to=1.1.0") // a version that was rolled back must be named
 	u.ownsMain()
 	main := u.property("MainPID")
 	u.m.Must("kill -KILL " + main)

@@ -32,36 +32,34 @@ func ownPort(t *testing.T) string {
 	return ""
 }
 
-// After a rollback, a binary built with an older library version can listen, however this one changed the address. It
+// After a rollback, a binary built with the oldest library version can listen, however this one changed the address. It
 // gets its original socket, unless that was closed to free the address.
-func TestSocketSurvivesRollbackToOlderLibrary(t *testing.T) {
+func TestSocketSurvivesRollbackToOldestLibrary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	committest.Each(t, func(t *testing.T, commit string) {
-		earlier := committest.BuildWith(t, t.TempDir(), commit, "testdata/listener/listener.go")
-		for _, c := range []struct {
-			first, now, then string // the listen host before the upgrade, after it, and after the rollback
-			same             bool
-		}{
-			{"localhost", "127.0.0.1", "localhost", true}, // this version spells it otherwise
-			{"localhost", "127.0.0.1", "127.0.0.1", true}, // the setting has changed
-			{"", "127.0.0.1", "", false},
-			{"127.0.0.1", "", "127.0.0.1", false},
-		} {
-			port := ownPort(t)
-			p := run(t, serverConfig{Addr: c.now + ":" + port}, func(cmd *exec.Cmd) {
-				cmd.Path, cmd.Env = earlier, append(cmd.Env, "RESTART_TEST_BEFORE="+c.first+":"+port)
-			})
-			if h := p.command(self); h.Err != "" {
-				t.Fatalf("%+v: %s", c, h.Err)
-			}
-			p.command("setenv RESTART_TEST_BEFORE=" + c.then + ":" + port)
-			if back := p.command("restart " + earlier); back.Addr != p.first.Addr || (back.Open == p.first.Open) != c.same {
-				t.Errorf("%+v: it had %s at %s, and has %s at %s", c, p.first.Open, p.first.Addr, back.Open, back.Addr)
-			}
+	earlier := committest.BuildWith(t, t.TempDir(), committest.Oldest, "testdata/listener/listener.go")
+	for _, c := range []struct {
+		first, now, then string // the listen host before the upgrade, after it, and after the rollback
+		same             bool
+	}{
+		{"localhost", "127.0.0.1", "localhost", true}, // this version spells it otherwise
+		{"localhost", "127.0.0.1", "127.0.0.1", true}, // the setting has changed
+		{"", "127.0.0.1", "", false},
+		{"127.0.0.1", "", "127.0.0.1", false},
+	} {
+		port := ownPort(t)
+		p := run(t, serverConfig{Addr: c.now + ":" + port}, func(cmd *exec.Cmd) {
+			cmd.Path, cmd.Env = earlier, append(cmd.Env, "RESTART_TEST_BEFORE="+c.first+":"+port)
+		})
+		if h := p.command(self); h.Err != "" {
+			t.Fatalf("%+v: %s", c, h.Err)
 		}
-	})
+		p.command("setenv RESTART_TEST_BEFORE=" + c.then + ":" + port)
+		if back := p.command("restart " + earlier); back.Addr != p.first.Addr || (back.Open == p.first.Open) != c.same {
+			t.Errorf("%+v: it had %s at %s, and has %s at %s", c, p.first.Open, p.first.Addr, back.Open, back.Addr)
+		}
+	}
 }

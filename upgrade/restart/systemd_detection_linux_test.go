@@ -223,19 +223,14 @@ func TestSystemdSandbox(t *testing.T) {
 	}
 }
 
-// Hand-overs work from and to older library versions. The oldest starts its successor as its own child, which systemd
-// does not wait for; systemd adopts the successor once the old process has exited.
+// Hand-overs work from and to the oldest library version.
 func TestSystemdHandOverFromEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	if testing.Short() {
 		t.Skip("builds earlier versions, and boots a systemd")
 	}
 	t.Parallel()
-	committest.Each(t, testSystemdHandOverFromEarlier)
-}
-
-func testSystemdHandOverFromEarlier(t *testing.T, commit string) {
-	earlier := committest.BuildWith(t, t.TempDir(), commit, "testdata/unitserver.go")
+	earlier := committest.BuildWith(t, t.TempDir(), committest.Oldest, "testdata/unitserver.go")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -248,26 +243,21 @@ func testSystemdHandOverFromEarlier(t *testing.T, commit string) {
 		t.Run(user, func(t *testing.T) {
 			t.Parallel()
 			u := startUnitOf(t, earlier, user)
-			fromEarlier := u.reparented
-			if commit == committest.First {
-				fromEarlier = u.adopted
-			}
-			u.handOverBothWays(earlier, self, fromEarlier)
+			u.handOverBothWays(earlier, self)
 		})
 	}
 }
 
-// handOverBothWays hands over to the current library version and back to the older one, twice. fromEarlier performs the
-// older version's hand-over.
-func (u *unit) handOverBothWays(earlier, now string, fromEarlier func()) {
+// handOverBothWays hands over to the current library version and back to the older one, twice.
+func (u *unit) handOverBothWays(earlier, now string) {
 	u.t.Helper()
 	u.install(now)
-	fromEarlier()
+	u.reparented()
 	u.install(earlier)
 	u.reparented()
 	u.install(now)
 	u.until("the one before has ended", func() bool { return u.m.Must("pgrep -c kvd") == "1" })
-	fromEarlier()
+	u.reparented()
 	u.stopsGracefully()
 }
 
@@ -278,18 +268,6 @@ func (u *unit) reparented() {
 	if parent := u.m.Must("ps -o ppid= -p " + main); strings.TrimSpace(parent) != "1" || u.foreign(main) {
 		u.t.Errorf("the main process is a child of %s", parent)
 	}
-}
-
-// adopted triggers a hand-over from the oldest library version, and waits until systemd knows the successor as its own
-// child. A helper is briefly the main process in between.
-func (u *unit) adopted() {
-	u.t.Helper()
-	lingers, _ := u.begin()
-	main := u.handOver()
-	u.until("systemd says whose child it is", func() bool { return u.foreign(main) })
-	io.WriteString(lingers, "whole")
-	lingers.Close()
-	u.until("systemd has another look", func() bool { return !u.foreign(main) && u.property("MainPID") == main })
 }
 
 // foreign reports whether systemd last logged that its main process, main, is not its child.

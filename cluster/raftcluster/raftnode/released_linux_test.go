@@ -29,7 +29,7 @@ func TestDataOfReleasedCommits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	ignoreTerm := cmpopts.IgnoreFields(stored{}, "Term")
-	committest.Each(t, func(t *testing.T, commit string) {
+	committest.Since(t, committest.First, func(t *testing.T, commit string) {
 		binary := committest.BuildWith(t, t.TempDir(), commit, "testdata/member.go")
 		ca, err := democerts.New()
 		if err != nil {

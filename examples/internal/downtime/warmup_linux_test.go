@@ -1,13 +1,11 @@
 package downtime
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -150,32 +148,4 @@ func TestReadyMayDependOnServing(t *testing.T) {
 			s.serves(release)
 		})
 	}
-}
-
-// A released old process knows nothing of the warm-up, and stops a successor that has not accepted by ReadyTimeout. As
-// the new process of the rollback, it accepts at once.
-func TestWarmUpWithReleasedLibraries(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	t.Parallel()
-	committest.Since(t, committest.Fifth, func(t *testing.T, commit string) {
-		s := install(t, handOver, "READY_TIMEOUT=10s")
-		released, err := os.ReadFile(committest.BuildWith(t, made, commit, "testdata/app/main.go"))
-		s.Must(err)
-		s.WriteFile("app", released, 0o755)
-		s.launch()
-
-		for _, state := range dependentHooks {
-			s.set(release + " " + state)
-		}
-		warm := s.set(release + " is cold")
-		ends := s.begin(upgradeCommand)
-		s.awaitStatus("cold after 10s")
-		warm()
-		if out := ends(0); strings.Contains(out, warmingUp) {
-			t.Errorf("the new process has not accepted: %s", out)
-		}
-
-		s.run("rollback --yes --watch")
-		s.serves(previous)
-	})
 }

@@ -22,7 +22,7 @@ func TestWavesBesideReleased(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	var p binaries
 	var err error
-	p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Second, "main.go"))
+	p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Oldest, "main.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,9 +33,7 @@ func TestWavesBesideReleased(t *testing.T) {
 	matrix := tiertest.NewMatrix(t, "it inherits a wave with two who are promoted")
 	for name, test := range map[string]func(*testing.T, binaries){
 		"it runs, or is the target":                    releasedTakesPart,
-		"it joins in a wave":                           releasedJoins,
 		"it inherits a wave with two who are promoted": releasedInherits,
-		"it inherits a bad release":                    releasedInheritsBadRelease,
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -57,20 +55,18 @@ const oneAtATime = `(, \w+)+$`
 func releasedTakesPart(t *testing.T, p binaries) {
 	s := newCluster(t, p, "v1=1.0.0", "n1=released", "n2=released", "n3=released")
 	s.stage("1.1.0", "1.1.0")
-	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: n1 runs 1.0.0, which does not support waves")
 	s.order("start --waves 1,2 --allow-outage")
-	s.expect("the upgrade", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
+	s.expect("the upgrade", s.ends(tracking.Finished), "^n1, n2 n3, v1$")
 	s.allRun("1.1.0")
 
 	s.order("rollback --yes --watch=false --waves 1,2 --allow-outage")
-	s.expect("the rollback", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
+	s.expect("the rollback", s.ends(tracking.Finished), "^n1, n2 n3, v1$")
 	s.allRun("1.0.0")
 
 	s = newCluster(t, p, "v1=0.9.0", "n1=0.9.0", "n2=0.9.0", "n3=0.9.0")
 	s.stage(released, "1.0.0")
-	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: 1.0.0 does not support waves")
 	s.order("start --waves 1,2 --allow-outage")
-	s.expect("the upgrade to it", s.ends(tracking.Finished), "^n1, n2, n3, v1$")
+	s.expect("the upgrade to it", s.ends(tracking.Finished), "^n1, n2 n3, v1$")
 }
 
 // inWave returns a cluster of three voters whose second wave, of n2, n3 and n4, is held before the drain.
@@ -84,15 +80,7 @@ func inWave(t *testing.T, p binaries, flags string, others ...string) *cluster {
 	return s
 }
 
-func releasedJoins(t *testing.T, p binaries) {
-	s := inWave(t, p, "", "n5=1.0.0")
-	s.join("n6", released)
-	s.put("hold", "", "n2", "n3", "n4")
-	s.expect("grants", s.ends(tracking.Finished), "^n1, n2 n3 n4, n5, n6"+oneAtATime)
-	s.allRun("1.1.0")
-}
-
-// leads adds a member with an older library version, and makes it take over the run as the leader.
+// leads adds a member with the oldest library version, and makes it take over the run as the leader.
 func (s *cluster) leads(id string) {
 	s.join(id, released)
 	s.make(id, "leader")
@@ -112,19 +100,4 @@ func releasedInherits(t *testing.T, p binaries) {
 			t.Fatalf("two voters are on trial together in revision %d", r.Rev)
 		}
 	}
-}
-
-// An older leader ends the run at the first failure, regardless of the failure budget. Members on trial then roll back
-// automatically.
-func releasedInheritsBadRelease(t *testing.T, p binaries) {
-	p.flags = []string{"-confirm=15s"} // the test waits until that has expired
-	s := inWave(t, p, "--max-failures 3")
-	s.put("ill", "1.1.0", "n2", "n3", "n4")
-	s.leads("v4")
-	s.put("hold", "", "n2", "n3", "n4")
-	s.expect("grants", s.ends(tracking.Failed), "^n1, n2 n3 n4$")
-	if runs := s.swaps(); len(runs[len(runs)-2].Turns) != 3 {
-		t.Errorf("the run has not ended in the middle of the wave: %+v", runs[len(runs)-2].Turns)
-	}
-	s.allRun("1.0.0", "n2", "n3", "n4", "v1", "v2", "v3", "v4")
 }

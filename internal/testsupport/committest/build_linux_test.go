@@ -14,14 +14,13 @@ import (
 func TestReleasedCommitsCompile(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	dir := t.TempDir()
-	for _, commit := range selected(t, First) {
+	for _, commit := range []string{TooOld, Oldest} {
 		Build(t, dir, commit, "examples/server")
 		Build(t, dir, commit, "examples/raftserver")
 	}
-	for _, commit := range selected(t, Third) {
-		Build(t, dir, commit, "examples/fleet")
-	}
-	Build(t, dir, Second, "examples/server") // the last commit without waves and data checks
+	Build(t, dir, First, "examples/server")
+	Build(t, dir, FirstFleet, "examples/fleet")
+	Build(t, dir, Oldest, "examples/fleet")
 }
 
 // All callers get the same binary, built from the requested commit.

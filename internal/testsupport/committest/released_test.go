@@ -22,12 +22,12 @@ func TestSelected(t *testing.T) {
 		want        []string
 		deferred    string
 	}{
-		{"", First, []string{First, all[n-1]}, "proof"},
-		{"ci", First, []string{First, all[n-1]}, "proof"},
-		{"ci", Second, all[n-1:], "proof"},
+		{"", First, all[:1], "proof"},
+		{"ci", First, all[:1], "proof"},
+		{"ci", FirstFleet, []string{FirstFleet}, "proof"},
 		{"ci", all[n-1], all[n-1:], ""},
 		{"proof", First, all, ""},
-		{"proof", Second, all[1:], ""},
+		{"proof", FirstFleet, all[2:], ""},
 	} {
 		t.Setenv("LEADERLAST_TIER", c.tier)
 		r := &recorder{TB: t}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
@@ -69,20 +68,6 @@ func TestInstall(t *testing.T) {
 		h.write("clustered/main.go", clustered)
 		h.run("clustered", "go", "mod", "init", "example.com/clustered")
 		h.build("clustered", "mine leaderlast:member:m1")
-	})
-	// When the project had five modules, users copied the example's go.mod lines. CHANGELOG.md lists those to delete.
-	t.Run("cluster of five modules", func(t *testing.T) {
-		h := h.in(t)
-		mod := h.run("origin", "git", "show", committest.First+":examples/raftserver/go.mod")
-		kept := []string{"module example.com/earlier"}
-		for line := range strings.SplitSeq(mod, "\n") {
-			if !strings.Contains(line, module) {
-				kept = append(kept, line)
-			}
-		}
-		h.write("earlier/main.go", clustered)
-		h.write("earlier/go.mod", strings.Join(kept, "\n"))
-		h.build("earlier", "mine leaderlast:member:m1")
 	})
 	t.Run("examples", func(t *testing.T) {
 		h := h.in(t)
