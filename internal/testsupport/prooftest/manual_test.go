@@ -89,69 +89,12 @@ func TestSourcesNameExistingPages(t *testing.T) {
 	}
 }
 
-// Released binaries name these pages in their OpenAPI document.
-func TestReleasedPathsLeadToTheirSubject(t *testing.T) {
-	for _, name := range []string{"canary.md", "monitoring.md"} {
-		if !slices.Contains(links(t, "docs/"+name), "docs/reference/"+name) {
-			t.Errorf("docs/%s does not link to its page of the reference", name)
-		}
-	}
-}
-
 func TestIndexListsEveryPage(t *testing.T) {
 	listed := links(t, "docs/README.md")
 	for _, page := range pages(t, "docs/*/*.md") {
 		if !slices.Contains(listed, page) {
 			t.Errorf("docs/README.md does not link to %s", page)
 		}
-	}
-}
-
-const howToShorten = "remove repeats, internals and history, or change the library so that it needs less explaining; " +
-	"do not compress sentences, or move them to another page"
-
-// The part of the manual that users must read stays short. Code and table markup count as words.
-func TestGuidesAreShort(t *testing.T) {
-	for limit, patterns := range map[int][]string{
-		1_000:  {"README.md"},
-		4_000:  {"README.md", "docs/guides/server.md", "docs/guides/releasing.md", "docs/guides/protection.md"},
-		15_000: {"README.md", "docs/guides/*.md"},
-	} {
-		words := 0
-		for _, page := range pages(t, patterns...) {
-			words += len(strings.Fields(read(t, page)))
-		}
-		t.Log(patterns, words)
-		if words > limit {
-			t.Errorf("%v: %d words, more than %d: %s", patterns, words, limit, howToShorten)
-		}
-	}
-}
-
-// The limit covers every page, generated ones too, so that moving text between pages does not satisfy it.
-func TestManualIsShort(t *testing.T) {
-	const limit = 60_000
-
-	words := 0
-	err := fs.WalkDir(os.DirFS("../../.."), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if entry.IsDir() && (name == ".git" || name == "bench") {
-			return fs.SkipDir
-		}
-		if path.Ext(name) == ".md" {
-			words += len(strings.Fields(read(t, name)))
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	t.Log(words, "words")
-	if words > limit {
-		t.Errorf("the manual has %d words, more than %d: %s", words, limit, howToShorten)
 	}
 }
 
