@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// Defaults for [Policy.MaxSize] and [Policy.MaxUnpacked], in bytes.
-const (
-	DefaultMaxSize     = 512 << 20
-	DefaultMaxUnpacked = 1 << 30
-)
+// DefaultMaxSize is the default of [Policy.MaxSize], in bytes.
+const DefaultMaxSize = 512 << 20
+
+// defaultMaxUnpacked is the default of Policy.MaxUnpacked, in bytes.
+const defaultMaxUnpacked = 1 << 30
 
 // clockSkew is how far in the future a release's creation time may be before the release is refused.
 const clockSkew = 24 * time.Hour
@@ -96,7 +96,7 @@ func (p Policy) complete() (Policy, error) {
 	}
 
 	p.MaxSize = cmp.Or(p.MaxSize, DefaultMaxSize)
-	p.MaxUnpacked = cmp.Or(p.MaxUnpacked, DefaultMaxUnpacked)
+	p.MaxUnpacked = cmp.Or(p.MaxUnpacked, defaultMaxUnpacked)
 	if p.Now.IsZero() {
 		p.Now = time.Now()
 	}

@@ -6,20 +6,10 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"io/fs"
 	"strings"
 )
 
 const digestPrefix = "sha256:"
-
-// ParseDigest returns s as a Digest if it is well-formed. Otherwise the error wraps [fs.ErrInvalid]. Use it to validate
-// untrusted input, such as URLs and headers.
-func ParseDigest(s string) (Digest, error) {
-	if d := Digest(s); d.Valid() {
-		return d, nil
-	}
-	return "", fmt.Errorf("archive: digest %.80q: want %q and 64 lower-case hexadecimal digits: %w", s, digestPrefix, fs.ErrInvalid)
-}
 
 // DigestOf returns the Digest of b.
 func DigestOf(b []byte) Digest {

@@ -10,10 +10,10 @@ import (
 const (
 	// MaxEntries is the maximum number of files and directories in an archive.
 	MaxEntries = 256
-	// MaxNameBytes is the maximum length of an entry's path.
-	MaxNameBytes = 240
-	// MaxNameDepth is the maximum number of components in an entry's path.
-	MaxNameDepth = 8
+	// maxNameBytes is the maximum length of an entry's path.
+	maxNameBytes = 240
+	// maxNameDepth is the maximum number of components in an entry's path.
+	maxNameDepth = 8
 )
 
 // nameByte reports whether c is allowed in the name of an entry.
@@ -35,8 +35,8 @@ func checkName(name string) *Error {
 	switch {
 	case name == "":
 		return bad("is empty")
-	case len(name) > MaxNameBytes:
-		return bad("has %d bytes, more than %d", len(name), MaxNameBytes)
+	case len(name) > maxNameBytes:
+		return bad("has %d bytes, more than %d", len(name), maxNameBytes)
 	}
 	for i := range len(name) {
 		if !nameByte(name[i]) {
@@ -48,8 +48,8 @@ func checkName(name string) *Error {
 	}
 
 	parts := strings.Split(name, "/")
-	if len(parts) > MaxNameDepth {
-		return bad("has %d levels, more than %d", len(parts), MaxNameDepth)
+	if len(parts) > maxNameDepth {
+		return bad("has %d levels, more than %d", len(parts), maxNameDepth)
 	}
 	for _, part := range parts {
 		switch {

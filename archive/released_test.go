@@ -31,7 +31,8 @@ func TestOldestLibraryReadsWhatIsWritten(t *testing.T) {
 	for _, format := range []archive.Format{archive.Zip, archive.TarGzip} {
 		for _, stored := range []bool{false, true} {
 			packed, _ := pack(t, packConfig(t, format, stored))
-			written = append(written, archiveCase{name: fmt.Sprintf("packed as %s, stored %v", format, stored), b: packed})
+			name := fmt.Sprintf("packed as %s, stored %v", format, stored)
+			written = append(written, archiveCase{name: name, b: packed})
 		}
 	}
 

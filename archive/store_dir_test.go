@@ -385,14 +385,14 @@ func TestDirCancelled(t *testing.T) {
 	}
 }
 
-func TestParseDigest(t *testing.T) {
+func TestDigest(t *testing.T) {
 	good := "sha256:" + strings.Repeat("0a", 32)
-	if d, err := archive.ParseDigest(good); err != nil || string(d) != good || d.Hex() != good[7:] {
-		t.Errorf("ParseDigest(%q) = %q, %v", good, d, err)
+	if d := archive.Digest(good); !d.Valid() || d.Hex() != good[7:] {
+		t.Errorf("%q: Valid() = %v, Hex() = %q", good, d.Valid(), d.Hex())
 	}
 	for _, s := range []string{"", "sha256:", good[7:], strings.ToUpper(good), good + "0", good[:70], "sha512:" + good[7:], good[:70] + "/", " " + good} {
-		if d, err := archive.ParseDigest(s); !errors.Is(err, fs.ErrInvalid) || d != "" {
-			t.Errorf("ParseDigest(%q) = %q, %v", s, d, err)
+		if archive.Digest(s).Valid() {
+			t.Errorf("%q is valid", s)
 		}
 	}
 	r := archive.Verify(strings.NewReader("abc"), archive.DigestOf([]byte("abd")))

@@ -62,6 +62,8 @@ func tarCases(t *testing.T) []archiveCase {
 	long := "assets/" + strings.Repeat("l", 120) + "/" + strings.Repeat("m", 100)
 	end := len(good) - 1024
 	global := archivertest.TarEntry{Header: tar.Header{Typeflag: tar.TypeXGlobalHeader}}
+	globals := slices.Repeat([]archivertest.TarEntry{global}, 257)
+	longComment := map[string]string{"comment": strings.Repeat("x", 200<<10)}
 	badSum := bytes.Clone(good)
 	badSum[0] ^= 1
 	return []archiveCase{
@@ -91,9 +93,9 @@ func tarCases(t *testing.T) []archiveCase {
 		{"global header", archivertest.Gzip(releaseTar(t, archivertest.TarEntry{Header: tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"comment": "x"}}})), ""},
 		{"global path", archivertest.Gzip(releaseTar(t, archivertest.TarEntry{Header: tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"path": "x"}}})), ""},
 		{"attributes", file(tar.Header{Name: "a", PAXRecords: map[string]string{"SCHILY.xattr.security.capability": "x"}, Format: tar.FormatPAX}), ""},
-		{"large pax header", file(tar.Header{Name: "a", PAXRecords: map[string]string{"comment": strings.Repeat("x", 200<<10)}}), archive.Malformed},
+		{"large pax header", file(tar.Header{Name: "a", PAXRecords: longComment}), archive.Malformed},
 		{"long name", file(tar.Header{Name: strings.Repeat("x", 100<<10), Typeflag: tar.TypeDir}), archive.BadName},
-		{"257 global headers", archivertest.Gzip(releaseTar(t, slices.Repeat([]archivertest.TarEntry{global}, 257)...)), archive.TooManyFiles},
+		{"257 global headers", archivertest.Gzip(releaseTar(t, globals...)), archive.TooManyFiles},
 		{"setgid root", file(tar.Header{Name: "./", Typeflag: tar.TypeDir, Mode: 0o2755}), ""},
 		{"setuid", file(tar.Header{Name: "a", Mode: 0o4755}), archive.SetuidRefused},
 		{"sticky directory", file(tar.Header{Name: "a/", Typeflag: tar.TypeDir, Mode: 0o1755}), archive.SetuidRefused},
