@@ -43,6 +43,22 @@ func TestFormat(t *testing.T) {
 	t.Run("member", func(t *testing.T) { checkFormat(t, tracking.Report.Encode, tracking.DecodeReport) })
 }
 
+// decodeWholeRun is DecodeRun with the parts that it drops, because in the golden file they name another run.
+func decodeWholeRun(data []byte) (tracking.Run, error) {
+	stored, err := decodeJSON[tracking.Run](data)
+	if err != nil {
+		return stored, err
+	}
+
+	run, err := tracking.DecodeRun(data)
+	run.Data = stored.Data
+	run.Wave = stored.Wave
+	run.Fetch = stored.Fetch
+	run.Back = stored.Back
+	run.Fleet.Terms = stored.Fleet.Terms
+	return run, err
+}
+
 func encodeJSON[T any](v T) ([]byte, error) { return json.Marshal(v) }
 
 func decodeJSON[T any](data []byte) (v T, err error) {
