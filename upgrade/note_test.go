@@ -78,28 +78,3 @@ func TestNoteOfCancelAndRollback(t *testing.T) {
 		})
 	}
 }
-
-// A leader with an older library version omits the note from the history, but preserves it in the run.
-func TestNoteJoinsTheHistoryOfAnEarlierVersion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, note := NewCluster(t, "m1"), tracking.Note{Reason: "CHG-1"}
-		f.Start("m1", StartOptions{By: "jane", Note: note})
-		f.Ends()
-		e := endings(f)[0]
-		e.Note = tracking.Note{}
-		data, err := tracking.History{}.With(e).Encode()
-		f.Must(err)
-		_, rev, err := f.Record.Load(f.Ctx, tracking.KeyHistory)
-		f.Must(err)
-		_, err = f.Record.Swap(f.Ctx, tracking.KeyHistory, rev, data)
-		f.Must(err)
-		if got := endings(f); len(got) != 1 || got[0].Note != note {
-			t.Errorf("while the run is on record: %+v", got)
-		}
-		f.Restart()
-		Stage(t, f.At("m1"), "1.2.0")
-		if got := endings(f); len(got) != 1 || got[0].Note != note {
-			t.Errorf("after the next upload: %+v", got)
-		}
-	})
-}

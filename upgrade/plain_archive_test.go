@@ -93,7 +93,7 @@ func TestPlainArchive(t *testing.T) {
 	}
 }
 
-// Older library versions record no version for an archive without a manifest. It can still be rolled back.
+// A stored run may have no version for an archive without a manifest. It can still be rolled back.
 func TestPlainArchiveOfEarlierVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, nil)

@@ -99,7 +99,7 @@ func TestEarlierManualRollback(t *testing.T) {
 	}
 }
 
-// An earlier is a server that was first installed with an older library version.
+// An earlier is a server that was first installed with a released commit.
 type earlier struct {
 	*deployment
 	old, now string            // paths of the two binaries; the commands of both are used

@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// Replicas are compared at a marker: an ordinary write of a random text to the record, which older library versions
-// apply like any other. A replica computes its checksum only for the marker passed to Expect, so replaying the log
+// Replicas are compared at a marker: an ordinary write of a random text to the record.
+// A replica computes its checksum only for the marker passed to Expect, so replaying the log
 // costs nothing.
 
 // A Checksummer has the same method as raftcluster.Checksummer.

@@ -73,7 +73,7 @@ func (l *ledger) after(index uint64) Rejections {
 
 // Rejections are the results of a state machine for the entries with an index in (Since, Last].
 //
-// Older library versions take a result with an error field for a success. Such rejections therefore have a list of
+// Library version 0.7.0 takes a result with an error field for a success. Such rejections therefore have a list of
 // their own, and are compared only with replicas that see them too.
 type Rejections struct {
 	Since   uint64   `json:"since"`

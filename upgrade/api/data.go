@@ -26,10 +26,6 @@ type StatusData struct {
 
 	// Replicated reports that the data is replicated between members, so that a copy is never restored.
 	Replicated bool `json:"replicated,omitempty"`
-
-	// PreviousUnchecked reports that the previous binary has an older library version, which does not check the data
-	// after a rollback.
-	PreviousUnchecked bool `json:"previous_unchecked,omitempty"`
 }
 
 // A DataFile describes a copy of the application's data, or data that was set aside when a copy was restored.

@@ -903,7 +903,6 @@ components:
         copies: { $ref: "#/components/schemas/DataFiles" }
         aside: { $ref: "#/components/schemas/DataFiles" }
         replicated: { type: boolean }
-        previous_unchecked: { type: boolean, description: The kept program does not check the data at its start }
     DataFiles:
       type: array
       items:

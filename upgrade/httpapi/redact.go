@@ -280,12 +280,11 @@ func redactMember(m *api.StatusMember) {
 	if data := m.Data; data != nil {
 		hidePath := func(file *api.DataFile) { file.Path = "" }
 		m.Data = &api.StatusData{
-			Outcome:           data.Outcome,
-			Text:              data.Outcome, // the bare outcome replaces its description
-			Copies:            edited(data.Copies, hidePath),
-			Aside:             edited(data.Aside, hidePath),
-			Replicated:        data.Replicated,
-			PreviousUnchecked: data.PreviousUnchecked,
+			Outcome:    data.Outcome,
+			Text:       data.Outcome, // the bare outcome replaces its description
+			Copies:     edited(data.Copies, hidePath),
+			Aside:      edited(data.Aside, hidePath),
+			Replicated: data.Replicated,
 		}
 	}
 }

@@ -51,7 +51,7 @@ func TestPermissions(t *testing.T) {
 }
 
 // Peers serves only the routes for members. A starting member reports that it is starting, so that it is not mistaken
-// for an older library version without those routes.
+// for a server without those routes.
 func TestPeers(t *testing.T) {
 	s := config(t)
 	l := proctest.Listen(t)

@@ -187,9 +187,7 @@ func (m *collector) collectRun(out exporter, run *tracking.Run) {
 		out.setTime(m.started, run.Started)
 		out.setTime(m.ended, run.Ended)
 
-		// Wave.Of names the run that the wave belongs to. An older library version may have kept that of another run.
-		hasWave := run.Wave.Of != "" && run.Wave.Of == run.ID
-		if hasWave {
+		if run.Wave.Of != "" {
 			out.set(m.wave, float64(run.Wave.Number))
 			out.set(m.failures, float64(len(run.Wave.Failed)))
 		}

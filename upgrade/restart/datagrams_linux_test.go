@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// The new binary logs only the datagrams that were dropped since the stop began. It logs nothing if an older library
-// version passed no initial count.
+// The new binary logs only the datagrams that were dropped since the stop began. It logs nothing if the socket was
+// passed without an initial count.
 func TestDropsAreLogged(t *testing.T) {
 	old, addr := newSockets(t, Config{}), ownAddr(t)
 	p, err := old.ListenPacket(t.Context(), "udp", addr)

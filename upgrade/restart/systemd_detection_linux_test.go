@@ -49,7 +49,7 @@ func startUnitOf(t *testing.T, path, user string) *unit {
 	}
 	text := systemdtest.Unit(t, "../../docs/reference/systemd.md", "kvd-handover.service")
 	text = strings.Replace(text, "User=kvd", "User="+user, 1)
-	// The watchdog must not expire: the servers built with older library versions send no keep-alives.
+	// The watchdog must not expire: the servers of testdata send no keep-alives.
 	start := "ExecStart=/opt/kvd/kvd\nEnvironment=" + unitVariable + "=yes\nWatchdogSec=1h"
 	text = regexp.MustCompile(`(?m)^ExecStart=.*$`).ReplaceAllString(text, start)
 	for name, b := range map[string][]byte{"kvd": binary, "app.service": []byte(text)} {

@@ -138,7 +138,7 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 
 func (c crowd) sicken(m *api.StatusMember, i int) {
 	files := []api.DataFile{{Path: "/var/lib/provd/copy", Version: "4.11.2", Size: 1e6, Written: begun}}
-	m.Data = &api.StatusData{Copies: files, PreviousUnchecked: true}
+	m.Data = &api.StatusData{Copies: files}
 	m.Certificate, m.Revoked, m.Bake = &begun, []string{"9F2C11AB"}, &api.StatusBake{Version: "4.12.0"}
 	switch i % 4 {
 	case 0:

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command notes is a small server with an SQLite database in WAL mode, which it accesses through the sqlite3 command.
-// Its tests take it through upgrades, migrations and failures. It also compiles with older library versions.
+// Its tests take it through upgrades, migrations and failures. It also compiles with the oldest library version.
 package main
 
 import (

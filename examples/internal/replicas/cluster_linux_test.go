@@ -21,7 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// released names the binary built with an older library version. Its own version is 1.0.0.
+// released names the binary built with the oldest library version. Its own version is 1.0.0.
 const released = "released"
 
 // binaries holds what the members can run.

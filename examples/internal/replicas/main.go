@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command replicas is a test server for a raft cluster with non-voters. It also compiles with older library versions.
+// Command replicas is a test server for a raft cluster with non-voters. It also compiles with the oldest library version.
 // It communicates with the test through files in its directory:
 //
 //	hold       blocks Drain while it exists

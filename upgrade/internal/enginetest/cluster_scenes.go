@@ -30,7 +30,7 @@ func (f *Cluster) Restart() {
 	synctest.Wait()
 }
 
-// WithoutHistory is a store that refuses to load the history, to simulate an older library version that has none.
+// WithoutHistory is a store that refuses to load the history.
 type WithoutHistory struct{ tracking.Store }
 
 var errNoHistory = errors.New("an earlier program does not do this")

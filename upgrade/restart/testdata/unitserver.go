@@ -1,4 +1,4 @@
-// Command unitserver is the tests' serveUnit, to be built with older library versions.
+// Command unitserver is the tests' serveUnit, to be built with the oldest library version.
 package main
 
 import (

@@ -102,7 +102,7 @@ type Journal struct {
 
 	Rollback Rollback `json:"rollback,omitzero"` // takes the place of Analysis if the last turn was a rollback
 
-	Observers []Observer `json:"observers,omitempty"` // oldest first; older library versions erase it
+	Observers []Observer `json:"observers,omitempty"` // oldest first; a library that is too old erases it
 
 	Unlisted LocalRollback `json:"unlisted,omitzero"` // has yet to be added to the history
 

@@ -17,7 +17,7 @@ type Guard struct {
 	Companions []string      `json:"companions,omitempty"`
 
 	// ArgsSum identifies the server's command line; a start with other arguments is not the server. Args holds the
-	// arguments themselves, which may include a password, and is set only for older library versions that lack ArgsSum.
+	// arguments themselves, which may include a password, and is found only in a stored journal of 0.1.0.
 	ArgsSum string   `json:"args_sum,omitempty"`
 	Args    []string `json:"args,omitempty"`
 

@@ -2,18 +2,15 @@ package events_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -193,63 +190,5 @@ func TestEndedGivenUp(t *testing.T) {
 		if n := len(e.calls); n != 1 || f.Machines["m1"].Run().Told != r.ID {
 			t.Errorf("%d calls, told %q", n, f.Machines["m1"].Run().Told)
 		}
-	})
-}
-
-// An olderLibraryStore writes the record like a library version that does not know Run.Told. It preserves the field
-// unchanged, even into the next run.
-type olderLibraryStore struct{ tracking.Store }
-
-func (c olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	if key != tracking.KeyRun {
-		return c.Store.Swap(ctx, key, old, value)
-	}
-	was, _, err := c.Load(ctx, key)
-	if err != nil {
-		return "", err
-	}
-	before, now := map[string]json.RawMessage{}, map[string]json.RawMessage{}
-	if len(was) > 0 {
-		err = json.Unmarshal(was, &before)
-	}
-	if err := errors.Join(err, json.Unmarshal(value, &now)); err != nil {
-		return "", err
-	}
-	delete(now, "told")
-	if notified, found := before["told"]; found {
-		now["told"] = notified
-	}
-	if value, err = json.Marshal(now); err != nil {
-		return "", err
-	}
-	return c.Store.Swap(ctx, key, old, value)
-}
-
-// A stale Run.Told that an older library version has preserved does not suppress the result of the next run.
-func TestEndedWithOlderLibrary(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var e endedRecorder
-		f := NewClusterWith(t, func(c *Config) {
-			if c.Cluster.Self() == "m1" {
-				c.Tracking = WithoutHistory{Store: olderLibraryStore{c.Tracking}}
-				return
-			}
-			e.hook(c)
-		}, "m1", "m2", "m3")
-		notified := func(r tracking.Run) {
-			t.Helper()
-			time.Sleep(time.Second) // the leader delivers now, unless it is m1
-			f.Sim.Lead("m2")
-			time.Sleep(time.Minute)
-			synctest.Wait()
-			if n := strings.Count(strings.Join(e.all(), " "), r.ID); n != 1 || f.Machines["m1"].Run().Told != r.ID {
-				t.Errorf("run %s was told %d times; the record says %q", r.ID, n, f.Machines["m1"].Run().Told)
-			}
-		}
-		first := f.UpgradesTo("1.1.0")
-		notified(first)
-		f.Once(func(r tracking.Run) bool { return r.Status == tracking.Working && r.Told == first.ID }, func() {})
-		f.Unstage()
-		notified(f.UpgradesTo("1.2.0"))
 	})
 }

@@ -120,8 +120,8 @@ func TestNewHookGetsNoFlood(t *testing.T) {
 	})
 }
 
-// A leader with an older library version delivers the result without the outbox, and records that only in the run.
-func TestResultDeliveredByOlderLibraryLeavesOutbox(t *testing.T) {
+// A result that the run records as delivered is not sent again.
+func TestDeliveredResultLeavesOutbox(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := receiver{err: errors.New("away")}
 		f := NewClusterWith(t, r.hooks, "m1")

@@ -15,7 +15,6 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // A server that is not ready is not upgraded. Check, plan and start all report that.
@@ -210,29 +209,6 @@ func TestReadyOneAtATime(t *testing.T) {
 		if n := most.Load(); n != 1 {
 			t.Errorf("%d calls at once", n)
 		}
-	})
-}
-
-// An older library version does not record whether it was ready. The operator's skipping of the check then counts, and
-// the new binary is not rolled back for a fault that may have existed before.
-func TestUnreadyAfterAnEarlierVersion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := NewMachine(t)
-		m.Edit = func(c *Config) { UnreadyAs(c, "1.1.0", "no database") }
-		p := m.Boot()
-		Stage(t, p, "1.1.0")
-		if _, err := p.Start(t.Context(), StartOptions{Skip: []string{"server-ready"}}); err != nil {
-			t.Fatal(err)
-		}
-		<-p.Ended
-		q := m.Boot()
-		if err := q.EditJournal(func(j *journal.Journal) { j.WasReady = false }); err != nil {
-			t.Fatal(err)
-		}
-		if r, err := q.EndOfRun(); err != nil || r.Status != tracking.Finished {
-			t.Errorf("%v, ended %s: %s", err, r.Status, r.FinalState)
-		}
-		q.End()
 	})
 }
 

@@ -72,9 +72,8 @@ func TestHistory(t *testing.T) {
 	})
 }
 
-// Library versions without a history neither erase it nor keep their runs out of it. A history that cannot be written
-// blocks no upgrade.
-func TestHistoryWithOlderLibrary(t *testing.T) {
+// A history that cannot be read blocks no upgrade, and keeps its entries.
+func TestUnreadableHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) {
 			if c.Started.Identity.Version == "1.0.0" {
@@ -82,9 +81,9 @@ func TestHistoryWithOlderLibrary(t *testing.T) {
 			}
 		}, "m1", "m2", "m3")
 		f.MustUpgrade("1.1.0")
-		f.MustRollBackTo("1.0.0") // ended by an older library version
-		f.Unstage()               // and removed by one
-		f.MustUpgrade("1.1.0")    // staged by one, which loses the rollback's result
+		f.MustRollBackTo("1.0.0") // 1.0.0 cannot record that
+		f.Unstage()
+		f.MustUpgrade("1.1.0") // staging loses the rollback's result
 		time.Sleep(time.Minute)
 		const want = "upgrade 1.0.0 1.1.0 finished ; upgrade 1.0.0 1.1.0 finished "
 		if got := historyOf(t, f.At("m2")); got != want {

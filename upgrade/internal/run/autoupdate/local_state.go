@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// localState is the content of this machine's state file. It is not in the journal, because older library versions drop
-// unknown journal fields, and a server in a container may be unable to write the journal.
+// localState is the content of this machine's state file. It is not in the journal, because a server in a container
+// may be unable to write that.
 type localState struct {
 	File      []byte               `json:"file"`       // the newest feed that was seen
 	Seen      map[string]time.Time `json:"seen"`       // as firstSeen returns it

@@ -221,7 +221,7 @@ func TestFreeSpaceOnEveryMember(t *testing.T) {
 	})
 }
 
-// withoutSpaceReports hides the other members' free space from m, as in an older library version.
+// withoutSpaceReports hides the other members' free space from m.
 func withoutSpaceReports(m *Member) {
 	m.Wire.Set(nil, func(r *http.Request, resp *http.Response) {
 		if !strings.HasSuffix(r.URL.Path, "/peer/report") {

@@ -373,7 +373,7 @@ func TestManualInstallStaysInRollback(t *testing.T) {
 	}
 }
 
-// An older library version runs the checks without recording its binary in the journal. A manually installed binary
+// A process runs the checks without recording its binary in the journal. A manually installed binary
 // then gets that information from the member's report.
 func TestManualInstallAfterOlderLibrary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

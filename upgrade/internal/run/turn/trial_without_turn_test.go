@@ -320,7 +320,7 @@ func TestNoTurnDuringATrial(t *testing.T) {
 			wantEqual(t, "last member with a turn", trial.Machines["m1"].Run().LastMember, "")
 			wantEqual(t, "m2 is on trial in the status", status.Members[1].OnTrial, true)
 
-			// m2 withholds its checks. A coordinator with an older library version uses only this.
+			// m2 withholds its checks. The coordinator relies on that.
 			data, _, _ := trial.Record.Load(trial.Ctx, tracking.MemberKey("m2"))
 			report, err := tracking.DecodeReport(data)
 			must(t, err)

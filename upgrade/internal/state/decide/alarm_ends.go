@@ -88,7 +88,7 @@ func showsPassAsLeader(result *tracking.Analysis) bool {
 // degradedDuringAlarm returns the members that were degraded at any time during alarm, which must have evidence. They
 // may have lost their verdicts since, so the current verdicts alone cannot show a recovery.
 func degradedDuringAlarm(alarm tracking.RunAnalysis) []string {
-	if len(alarm.Degraded) == 0 { // an older library version raised the alarm
+	if len(alarm.Degraded) == 0 { // the alarm names its member only in the evidence
 		return []string{alarm.Evidence.Member}
 	}
 	return alarm.Degraded

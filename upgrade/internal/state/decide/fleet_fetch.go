@@ -29,8 +29,7 @@ const (
 // installed yet.
 func (v *View) FetchesByWave() bool {
 	run := &v.Run
-	chosenForRun := run.Fetch.Of != "" && run.Fetch.Of == run.ID
-	if !v.Fleet || !chosenForRun {
+	if !v.Fleet || run.Fetch.Of == "" {
 		return false
 	}
 	return UnderWay(run) || run.Status == tracking.Failed

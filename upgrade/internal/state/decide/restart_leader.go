@@ -244,7 +244,7 @@ func (v *View) awaitUnableMembers() Step {
 	wait := &tracking.Waiting{
 		Reason:  reasons.MemberUnhealthy,
 		Member:  pending[0],
-		Message: names + " cannot take a turn (unreachable, hung, or with an earlier version)",
+		Message: names + " cannot take a turn (unreachable, hung, or with a library that is too old)",
 		Do:      "check " + names + "; a process that is still running there has the old settings",
 	}
 

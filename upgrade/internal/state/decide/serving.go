@@ -152,6 +152,6 @@ func (v *View) serves(member cluster.Member) bool {
 // vanishedAndNotReportedBack reports whether member id vanished in its turn of the current run, and has not reported
 // the new version since. Its heartbeats may return before that report, and do not show that it serves.
 func (v *View) vanishedAndNotReportedBack(id string) bool {
-	lostInThisRun := id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working
+	lostInThisRun := id == v.Run.Wave.Lost && v.Run.Status == tracking.Working
 	return lostInThisRun && v.runningVersion(id) != v.Run.Archive.Version
 }

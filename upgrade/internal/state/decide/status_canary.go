@@ -69,8 +69,8 @@ func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
 		return ofThisRun, v.analysisOf, true
 	}
 
-	// While no run is in progress, show the analysis of an earlier run if that one has raised the alarm. Older commands
-	// and the web page read only this section of the status, and would otherwise miss the alarm.
+	// While no run is in progress, show the analysis of an earlier run if that one has raised the alarm. The web page
+	// reads its evidence from this section of the status.
 	if v.Run.Status != tracking.Working {
 		for _, ofEarlierRun := range v.Run.Alarms { // Run.Alarms stores whole analyses
 			if VersionOf(ofEarlierRun) == alarm.Version {

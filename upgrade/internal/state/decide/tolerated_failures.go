@@ -98,9 +98,7 @@ func (v *View) tolerate(failure tracking.Failure) Step {
 
 // noteFailure adds failure to the failures of run, which is a draft.
 func (v *View) noteFailure(run *tracking.Run, failure tracking.Failure) {
-	if run.Wave.Of != run.ID { // left over from another run
-		run.Wave = v.wave()
-	}
+	run.Wave.Of = run.ID
 
 	// Drop or truncate the text, to keep the record small.
 	if len(run.Wave.Failed) >= maxNamed {
@@ -175,9 +173,6 @@ func (v *View) noteOtherFailures(run *tracking.Run, member string) string {
 		if otherFailed && v.failure(turn.Member) == nil {
 			v.noteFailure(run, tracking.Failure{Member: turn.Member, Reason: turn.Reason, Text: turn.Text})
 		}
-	}
-	if run.Wave.Of != run.ID {
-		return "" // any failures are those of another run
 	}
 
 	others := slices.DeleteFunc(failedMembers(run.Wave), func(id string) bool { return id == member })

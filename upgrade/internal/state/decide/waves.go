@@ -23,12 +23,11 @@ func (v *View) rollout() tracking.Rollout { return v.Run.Rules.Rollout }
 // InWaves reports whether the run may have several turns in flight.
 func (v *View) InWaves() bool { return v.rollout().Waves != "" }
 
-// wave returns the run's wave progress. It ignores a value that is left from another run.
+// wave returns the run's wave progress. It names the run even before the first wave, so that it can be stored.
 func (v *View) wave() tracking.Wave {
-	if v.Run.Wave.Of != v.Run.ID {
-		return tracking.Wave{Of: v.Run.ID}
-	}
-	return v.Run.Wave
+	wave := v.Run.Wave
+	wave.Of = v.Run.ID
+	return wave
 }
 
 // endInWave counts one more accepted or failed turn in the current wave of r, if the run has waves. A wave is a batch

@@ -10,7 +10,6 @@ import (
 
 // Options are the options of a run. Their JSON form is the body of a run, retry or rollback request.
 type Options struct {
-	// Rollout is first, because the client recognizes an older server by the first field that it rejects.
 	Rollout     tracking.Rollout `json:"rollout,omitzero"`
 	PauseAfter  int              `json:"pause_after,omitempty"`
 	BakeTime    time.Duration    `json:"bake_time_ns,omitempty"`

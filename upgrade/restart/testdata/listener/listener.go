@@ -1,4 +1,4 @@
-// Command listener is built with older library versions, and listens on RESTART_TEST_BEFORE. It prints the inodes of
+// Command listener is built with the oldest library version. It listens on RESTART_TEST_BEFORE. It prints the inodes of
 // its sockets as the field Open, and executes another binary on command.
 package main
 

@@ -358,8 +358,8 @@ func TestRequiredReleaseAwaitsItsRetry(t *testing.T) {
 	})
 }
 
-// Older library versions refuse a policy with an unknown field, but preserve unknown fields next to it.
-func TestRetryPolicyIsReadableByOlderLibrary(t *testing.T) {
+// The option is stored beside the policy, and applies only to that policy.
+func TestRetryOptionIsStoredBesideItsPolicy(t *testing.T) {
 	play(t, one, nil, func(t *testing.T, s *scene) {
 		_, err := s.At("m1").Feed().SetPolicy(s.Ctx, api.FeedPolicy{Mode: api.AutoDownload, RetryRolledBack: true})
 		enginetest.RefusedFor(t, err, "BadRequest")
@@ -370,7 +370,7 @@ func TestRetryPolicyIsReadableByOlderLibrary(t *testing.T) {
 		if strings.Contains(string(fields["policy"]), "retry") || !s.status("m1").Policy.RetryRolledBack {
 			t.Fatalf("%s", data)
 		}
-		fields["policy"] = json.RawMessage(`{"mode":"install"}`) // as an older library version sets it
+		fields["policy"] = json.RawMessage(`{"mode":"install"}`)
 		data, _ = json.Marshal(fields)
 		_, err = s.Record.Swap(s.Ctx, "feed", rev, data)
 		if s.Must(err); s.status("m1").Policy.RetryRolledBack {
