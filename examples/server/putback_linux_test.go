@@ -31,11 +31,12 @@ func TestPutBackCommand(t *testing.T) {
 	}
 }
 
-// The previous binary or the hung one has the oldest library version.
+// The previous binary or the hung one has the oldest library version. The command also restores one that is too old.
 func TestEarlierPutBackCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	t.Run("watches", putBackCase{before: committest.Oldest, by: "kvd", starts: startedByWatchdog}.run)
+	t.Run("too old", putBackCase{before: committest.TooOld, by: "kvd", starts: startedByWatchdog}.run)
 	t.Run("hangs", putBackCase{next: committest.Oldest, by: ".kvd.previous", starts: startedByWatchdog}.run)
 }
 

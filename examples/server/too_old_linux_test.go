@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -41,6 +42,18 @@ func (e *earlier) stageReleased(commit, version string, counter uint64) {
 	e.upload("system/upgrade/stage", release).ok(e.t, http.StatusCreated)
 }
 
+// upgradeToReleased upgrades to the server of a released commit, and returns the status at the end.
+func (e *earlier) upgradeToReleased(commit, version string, counter uint64) upgrade.Status {
+	e.t.Helper()
+	e.stageReleased(commit, version, counter)
+	e.run()
+	s := e.outcome()
+	if s.Status != "finished" {
+		e.t.Fatalf("the run ended as %s: %s", s.Status, describeRun(s))
+	}
+	return s
+}
+
 // serves checks that the given version serves all that was written.
 func (e *earlier) serves(version string) {
 	e.t.Helper()
@@ -65,19 +78,18 @@ func TestTooOldServerIsSentThroughTheOldestLibrary(t *testing.T) {
 			t.Parallel()
 			e := startReleased(t, committest.TooOld, "--restart", method)
 
+			companion := digestOf(t, e.beside("kvctl"))
 			e.upload("system/upgrade/stage", packed(t, "1.2.0", 3, e.key, nil)).ok(t, http.StatusCreated)
 			log := e.logged()
 			e.run()
 			e.failed(log, "1.2.0 cannot replace 1.0.0, which .*"+installOldestFirst)
 			e.serves("1.0.0")
-			if digestOf(t, e.binary) != digestOf(t, e.old) {
-				t.Error("the binary of 1.0.0 was not restored")
+			if digestOf(t, e.binary) != digestOf(t, e.old) || digestOf(t, e.beside("kvctl")) != companion {
+				t.Error("the files of 1.0.0 were not restored")
 			}
 			e.write("after the refusal")
 
-			e.stageReleased(committest.Oldest, "1.1.0", 2)
-			e.run()
-			e.finished()
+			e.upgradeToReleased(committest.Oldest, "1.1.0", 2)
 			e.upgradeTo(build{version: "1.2.0"}, 3) // the refusal does not count against the binary
 			e.serves("1.2.0")
 
@@ -94,9 +106,7 @@ func TestDataOfReleasedCommits(t *testing.T) {
 	t.Parallel()
 	committest.Since(t, committest.First, func(t *testing.T, commit string) {
 		e := startReleased(t, commit)
-		e.stageReleased(commit, "1.1.0", 2)
-		e.run()
-		before := e.finished()
+		before := e.upgradeToReleased(commit, "1.1.0", 2)
 		e.write("after its own upgrade")
 		copies := e.kept()
 		e.end(e.ended)
@@ -117,7 +127,7 @@ func TestDataOfReleasedCommits(t *testing.T) {
 		}
 
 		// The journal still has the counter of the last release.
-		e.upload("system/upgrade/stage", packed(t, "1.3.0", 1, e.key, nil)).ok(t, http.StatusUnprocessableEntity)
+		e.upload("system/upgrade/stage", packed(t, "1.3.0", 1, e.key, nil)).ok(t, http.StatusForbidden)
 		e.upgradeTo(build{version: "1.3.0"}, 4)
 		e.serves("1.3.0")
 	})
