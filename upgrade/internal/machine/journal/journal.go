@@ -211,9 +211,10 @@ func (j *Journal) Accept() {
 // Closed returns a copy of j without the state of the current turn. It keeps what outlasts a single upgrade, such as
 // the rollback target, earlier failures and the limits on downgrades.
 func (j Journal) Closed() Journal {
-	closed := Journal{
+	return Journal{
 		Kept:          j.Target(),
 		Tell:          j.Tell,
+		LastGuard:     cmp.Or(j.Guard, j.LastGuard),
 		Companions:    j.Companions,
 		Databases:     j.Databases,
 		VouchedFor:    j.VouchedFor,
@@ -236,13 +237,6 @@ func (j Journal) Closed() Journal {
 		Signed:        j.Signed,
 		Broken:        j.Broken,
 	}
-
-	if guard := cmp.Or(j.Guard, j.LastGuard); guard != nil {
-		last := *guard
-		last.Args = nil // they may hold a password
-		closed.LastGuard = &last
-	}
-	return closed
 }
 
 // Idle reports whether no turn or trial is in progress.

@@ -16,10 +16,8 @@ type Guard struct {
 	Longest    time.Duration `json:"longest,omitempty"` // limit for a start whose restore or replay advances
 	Companions []string      `json:"companions,omitempty"`
 
-	// ArgsSum identifies the server's command line; a start with other arguments is not the server. Args holds the
-	// arguments themselves, which may include a password, and is found only in a stored journal of 0.1.0.
-	ArgsSum string   `json:"args_sum,omitempty"`
-	Args    []string `json:"args,omitempty"`
+	// ArgsSum identifies the server's command line; a start with other arguments is not the server.
+	ArgsSum string `json:"args_sum,omitempty"`
 
 	// Dir and Umask are the server's working directory and umask at startup, for restarting it from outside. The
 	// process may have changed both since.

@@ -59,13 +59,10 @@ type Plan struct {
 
 // Args returns the server's command line, or nil if it is unknown.
 func (p *Plan) Args() []string {
-	switch {
-	case p.server != nil:
-		return p.server.args
-	case p.guard != nil:
-		return p.guard.Args
+	if p.server == nil {
+		return nil
 	}
-	return nil
+	return p.server.args
 }
 
 // InCluster reports whether the cluster had other voters at the last upgrade here.
