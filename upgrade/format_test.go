@@ -38,7 +38,7 @@ func formatFile(t *testing.T, name string) string {
 func TestFormat(t *testing.T) {
 	t.Run("journal", func(t *testing.T) { checkFormat(t, encodeJSON[journal.Journal], decodeJSON[journal.Journal]) })
 	t.Run("list", func(t *testing.T) { checkFormat(t, encodeJSON[swap.List], decodeJSON[swap.List]) })
-	t.Run("run", func(t *testing.T) { checkFormat(t, tracking.Run.Encode, decodeJSON[tracking.Run]) })
+	t.Run("run", func(t *testing.T) { checkFormat(t, tracking.Run.Encode, decodeWholeRun) })
 	t.Run("plan", func(t *testing.T) { checkFormat(t, tracking.Plan.Encode, tracking.DecodePlan) })
 	t.Run("member", func(t *testing.T) { checkFormat(t, tracking.Report.Encode, tracking.DecodeReport) })
 }
