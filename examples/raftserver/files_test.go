@@ -83,7 +83,7 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 		{"a signed release, packed again", d.installs, d.archive, archiveForms(d.folder, d.files), map[string]string{
 			"7-Zip, 7z": "this is a 7z archive", "tar": "this is a tar archive that is not compressed",
 			"tar.xz": "this is an xz file", "7-Zip, LZMA": "is compressed by method 14",
-			"cut off": "it was cut off", "empty": "this is an empty file", "a web page": "this is an HTML page",
+			"cut off": "is cut off", "empty": "this is an empty file", "a web page": "this is an HTML page",
 			"a password": "is encrypted", "a zip in gzip": "the gzip data contains a zip archive",
 		}},
 		{"what is packed", d.packs, d.folder, map[string]form{
