@@ -57,7 +57,8 @@ func ParsePublicKey(text string) (PublicKey, error) {
 		return PublicKey{}, refuse(BadKey, "", "there is more than one public key in it; give each a file of its own")
 	}
 	if strings.ContainsAny(stripped, "\r\n") || stripped == "" {
-		return PublicKey{}, refuse(BadKey, "", "a public key is one line of base64, optionally preceded by a comment line")
+		return PublicKey{}, refuse(BadKey, "",
+			"a public key is one line of base64, optionally preceded by a comment line")
 	}
 
 	key, err := PublicKey{line: stripped}.key()

@@ -33,7 +33,8 @@ func furtherLines(v term.View, s *api.Status) []string {
 	if !situation.Allows(s, "rollback") {
 		return nil
 	}
-	return []string{"To roll back to " + term.Clean(situation.Target(s)) + ":  " + v.Hint(situation.RollbackCommand(s)...)}
+	command := v.Hint(situation.RollbackCommand(s)...)
+	return []string{"To roll back to " + term.Clean(situation.Target(s)) + ":  " + command}
 }
 
 // nothingToAsk reports whether the rollback command would change nothing, and so needs no confirmation: the requested

@@ -60,6 +60,8 @@ func durationFault(text string) string {
 
 // endpointList returns the URLs in texts, splitting values that contain several. A URL never has a comma in its host.
 func endpointList(texts []string) []string {
+	isSeparator := func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }
+
 	var list []string
 	for _, text := range texts {
 		text = strings.TrimSpace(text)
@@ -67,9 +69,7 @@ func endpointList(texts []string) []string {
 			list = append(list, text)
 			continue
 		}
-		for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }) {
-			list = append(list, word)
-		}
+		list = append(list, strings.FieldsFunc(text, isSeparator)...)
 	}
 	return list
 }

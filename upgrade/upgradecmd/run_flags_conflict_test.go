@@ -22,12 +22,6 @@ func (f *fakeServer) noteRollout(r *http.Request) {
 	}
 }
 
-func (f *fakeServer) report(body any) *http.Response {
-	rep := reply(http.StatusOK, body, "")
-	rep.Header.Set("Upgrade-Rollout", "1")
-	return rep
-}
-
 const allLimits = "--waves 1,5% --by-zone --max-down 2 --max-failures 0"
 
 func upgradeWords(line string) []string { return strings.Fields("upgrade " + line) }

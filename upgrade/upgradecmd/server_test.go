@@ -44,11 +44,11 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch verb {
 	case "check":
 		if r.URL.Query().Has("installed") {
-			return f.report(upgrade.CheckReport{Ready: true, Installed: true}), nil
+			return reply(http.StatusOK, upgrade.CheckReport{Ready: true, Installed: true}, ""), nil
 		}
-		return f.report(f.script.Check), nil
+		return reply(http.StatusOK, f.script.Check, ""), nil
 	case "plan":
-		return f.report(f.script.Plan), nil
+		return reply(http.StatusOK, f.script.Plan, ""), nil
 	case "auto":
 		return reply(http.StatusOK, api.FeedPolicy{}, ""), nil
 	case "history":

@@ -46,7 +46,8 @@ func inspectBinary(s *Session, args []string) error {
 	}
 	if library == "" {
 		return fmt.Errorf("%s shows no library version: it lacks this library, has a version older than %s, or is "+
-			"compressed; unpack it first, or omit --binary for a release archive", term.Clean(file), features.OldestLibrary)
+			"compressed; unpack it first, or omit --binary for a release archive",
+			term.Clean(file), features.OldestLibrary)
 	}
 
 	s.Result(binaryResult{File: file, Library: library}, func() []string {
