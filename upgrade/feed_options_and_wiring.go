@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
@@ -63,7 +62,7 @@ func (c Config) withFeed() Config {
 	// A later check must not blame the build for a missing feed if the environment or disabled upgrades are the cause.
 	c.feedFromEnv = fromEnv != "" || upgradesDisabled
 
-	c.Feed = plaintext.Value(cmp.Or(fromEnv, c.Feed))
+	c.Feed = strings.TrimSpace(cmp.Or(fromEnv, c.Feed))
 	if upgradesDisabled || c.Feed == "" || strings.EqualFold(c.Feed, "off") {
 		c.Feed = ""
 		c.FeedOptions = FeedOptions{}
@@ -71,7 +70,7 @@ func (c Config) withFeed() Config {
 	}
 
 	c.FeedOptions.Dir = c.feedDir
-	if tokenFile := plaintext.Value(os.Getenv(variable + "_TOKEN_FILE")); tokenFile != "" {
+	if tokenFile := strings.TrimSpace(os.Getenv(variable + "_TOKEN_FILE")); tokenFile != "" {
 		c.FeedOptions.TokenFile = tokenFile
 	}
 	return c

@@ -36,7 +36,7 @@ func TestEarlierPutBackCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	t.Run("watches", putBackCase{before: committest.Oldest, by: "kvd", starts: startedByWatchdog}.run)
-	t.Run("too old", putBackCase{before: committest.TooOld, by: "kvd", starts: startedByWatchdog}.run)
+	t.Run("too old", putBackCase{before: committest.TooOld, next: committest.Oldest, by: "copy", starts: startedByWatchdog}.run)
 	t.Run("hangs", putBackCase{next: committest.Oldest, by: ".kvd.previous", starts: startedByWatchdog}.run)
 }
 

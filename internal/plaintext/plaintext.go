@@ -51,6 +51,3 @@ func IsWord(s string) bool {
 	isOther := func(r rune) bool { return r <= ' ' || r > '~' }
 	return s != "" && s[0] != '"' && s[0] != '\'' && !strings.ContainsFunc(s, isOther)
 }
-
-// Value returns a setting without the white space around it.
-func Value(s string) string { return strings.TrimSpace(s) }

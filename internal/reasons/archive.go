@@ -15,7 +15,7 @@ const (
 	Malformed = "Malformed" // Use the archive as published, or rebuild it with `pack`.
 	// The archive contains data outside its listed entries.
 	HiddenData = "HiddenData" // Use the archive as published, or rebuild it with `pack`.
-	// Two entries of the archive overlap.
+	// The entries of the archive overlap, or declare more data than it has.
 	Overlap = "Overlap" // Use the archive as published, or rebuild it with `pack`.
 	// The archive uses an unsupported zip or tar feature, or the server does not support the request.
 	Unsupported = "Unsupported" // Rebuild the archive with `pack`, or check the available actions in `status`.
@@ -41,7 +41,7 @@ const (
 	FileMissing = "FileMissing" // Use the archive as published, or rebuild it with `pack`.
 	// A file in the archive is not listed in `sha256sums`.
 	FileNotListed = "FileNotListed" // Use the archive as published, or rebuild it with `pack`.
-	// The archive has no `manifest.json`, and the server's older version of this library requires one.
+	// The archive has no `manifest.json`, which an earlier server required.
 	NoManifest = "NoManifest" // Use the archive as published, or rebuild it with `pack`.
 	// `manifest.json` is invalid.
 	BadManifest = "BadManifest" // Use the archive as published, or rebuild it with `pack`.

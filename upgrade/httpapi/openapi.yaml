@@ -1092,7 +1092,7 @@ components:
             min_healthy_ns: { type: integer }
         cost: { $ref: "#/components/schemas/TextsOrNull" }
         way_back: { type: string }
-        older_libraries: { type: array, items: { type: object }, description: Always empty }
+        older_libraries: { type: [array, "null"], items: { type: object }, description: Always empty }
         data: { $ref: "#/components/schemas/TextsOrNull" }
         ready: { type: boolean }
         archive: { $ref: "#/components/schemas/Release" }

@@ -16,6 +16,7 @@ const (
 	xsys, xterm = "golang.org/x/sys", "golang.org/x/term"
 	xtext       = "golang.org/x/text"
 	xmod        = "golang.org/x/mod"
+	mountinfo   = "github.com/moby/sys/mountinfo"
 	prometheus  = "github.com/prometheus/client_golang"
 	pgx         = "github.com/jackc/pgx/v5"
 	chromedp    = "github.com/chromedp"
@@ -163,7 +164,7 @@ var table = []row{
 		Ours: []string{"archive", "capabilities", "internal/..."}},
 	{Package: "upgrade/internal/machine/swap/swaptest", Ours: []string{"archive"}},
 	{Package: "upgrade/internal/machine/sysinfo", Engine: []string{"machine/binfile"},
-		Ours: []string{"internal/..."}, Others: []string{shellquote, xsys}},
+		Ours: []string{"internal/..."}, Others: []string{mountinfo, shellquote, xsys}},
 	{Package: "upgrade/internal/machine/watchdog",
 		Engine: []string{"machine/binfile", "machine/crashlog", "machine/guard", "machine/journal", "machine/swap",
 			"machine/sysinfo", "state/observation"},
@@ -230,7 +231,7 @@ var table = []row{
 	{Package: "upgrade/upgradecmd/internal/cli", Engine: []string{"release/download"},
 		Ours:   []string{"upgrade/upgradecmd/internal/term", "internal/humanize", "internal/plaintext", "internal/secret"},
 		Others: []string{cobra}},
-	{Package: "upgrade/upgradecmd/internal/term", Ours: []string{"internal/humanize", "internal/secret"},
+	{Package: "upgrade/upgradecmd/internal/term", Ours: []string{"internal/humanize", "internal/plaintext", "internal/secret"},
 		Others: []string{xterm, xsys}},
 
 	// The public test suites.

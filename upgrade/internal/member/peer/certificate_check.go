@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -132,13 +132,8 @@ func failOverdue(check *api.Check, c Certificate, left, runTime time.Duration) {
 	case left < runTime:
 		check.Severity = api.Blocker
 		check.Title = "The certificate of " + member + " may expire before the upgrade is over."
-		check.Seen += "; the upgrade may take up to " + formatDuration(runTime)
+		check.Seen += "; the upgrade may take up to " + humanize.Span(runTime)
 	default: // c outlasts the run, so it need not block the run
 		check.Title = "The certificate of " + member + " expires soon."
 	}
-}
-
-// formatDuration rounds d to seconds, and formats it without trailing zero units.
-func formatDuration(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.Round(time.Second).String())
 }

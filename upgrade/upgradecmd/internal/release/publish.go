@@ -23,7 +23,8 @@ func (t Config) publish() *cobra.Command {
 	cmd := cli.Leaf("publish DIR|FILES...|ARCHIVE --key FILE --to FOLDER", "Publish a release to a feed",
 		`Write signed archives (one per platform and one for all) and then the signed
 feed PRODUCT.feed to FOLDER, which any static host can serve. DIR is as for
-"pack". A signed ARCHIVE is published unchanged. Publishing again has no effect.
+"pack". A signed ARCHIVE from another tool is repacked, and keeps its
+signatures. Publishing again has no effect.
 A release that may strand servers needs confirmation: one that they would
 reject, that lacks a key, platform or variant of the previous release, or whose
 binary lacks a new signing key. A compressed binary cannot be examined.
