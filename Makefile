@@ -13,7 +13,7 @@ proof:
 ## soak: simulate upgrades with new seeds for SOAK (1h); a failure prints its seed
 SOAK ?= 1h
 soak:
-	go test ./upgrade/upgradetest -run TestSoak -v -timeout 0 -upgradetest.soak=$(SOAK)
+	go test ./upgrade/internal/enginetest/simtest -run TestSoak -v -timeout 0 -simtest.soak=$(SOAK)
 
 ## fuzz: fuzz the parsers of archives and records, for FUZZTIME (10m) each
 FUZZTIME ?= 10m

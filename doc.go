@@ -44,7 +44,7 @@
 // The contracts and their backends:
 //
 //	archive                       archive formats, manifest, keys and signatures, on-disk storage
-//	tracking                      the stored fields of run, plan, report and history; the record in a file
+//	tracking                      the store of the record, and a file that implements it; the public parts of a run
 //	cluster                       membership, quorum arithmetic, a fixed list of servers
 //	cluster/raftcluster           membership and record over the application's own raft
 //	cluster/raftcluster/raftnode  a complete raft node: stores, transport, mutual TLS
@@ -97,6 +97,7 @@
 //	state/reversal                whether a binary may be rolled back, on each occasion
 //	state/finding                 the keys by which an operator accepts single findings
 //	state/situation               what a status means, and what to do next
+//	state/peerapi                 the messages between members, and a new binary's answer to the probe
 //	state/rollout                 the table of run options; parsing wave sizes and limits
 //
 //	release/feed                  the format of the feed, and its signatures
@@ -107,6 +108,8 @@
 //
 // Shared helpers, below internal:
 //
+//	runstate                      the stored fields of run, plan, report and history
+//	extrajson                     JSON objects that keep their unknown fields
 //	reasons                       every reason for a wait, a failure or a refusal
 //	limits                        the time limits and thresholds of trials, observation and analysis
 //	traffic                       counting requests by route; health checks; resource usage

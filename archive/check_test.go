@@ -12,10 +12,12 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spf13/afero"
+
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/faultstore"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/spf13/afero"
 )
 
 func count(t testing.TB, s archive.Store) (n int) {
@@ -49,11 +51,11 @@ func TestCheckFaults(t *testing.T) {
 	files := map[string][]byte{"LICENSE": []byte("free"), "bin/linux/amd64/client": bytes.Repeat([]byte("client"), 100_000)}
 	fail := errors.New("failed on request")
 	for _, format := range []archive.Format{archive.Zip, archive.TarGzip} {
-		for _, op := range []archivetest.Op{archivetest.Open, archivetest.Read, archivetest.Put} {
+		for _, op := range []faultstore.Op{faultstore.Open, faultstore.Read, faultstore.Put} {
 			for nth := 1; ; nth++ {
 				memory := &archivetest.Memory{}
 				p := staged(t, memory, archivetest.Spec{Format: format, Files: files})
-				s := archivetest.NewFaulty(memory, archivetest.Fault{Op: op, Nth: nth, Err: fail})
+				s := faultstore.NewFaulty(memory, faultstore.Fault{Op: op, Nth: nth, Err: fail})
 				_, err := archive.Check(t.Context(), s, p.Digest, p.Policy)
 				if s.Calls(op) < nth {
 					if err != nil || nth < 3 {
@@ -61,7 +63,7 @@ func TestCheckFaults(t *testing.T) {
 					}
 					break
 				}
-				if err == nil && op == archivetest.Read {
+				if err == nil && op == faultstore.Read {
 					continue // the blob was only opened to check that it exists
 				}
 				if !errors.Is(err, fail) {
@@ -86,13 +88,13 @@ func TestCheckKeeps(t *testing.T) {
 	bad.Platforms = append(bad.Platforms, archive.Platform{OS: "windows", Arch: "amd64"})
 	_, err := archive.Check(t.Context(), memory, p.Digest, bad)
 	wantReason(t, err, archive.NoPlatform)
-	s := archivetest.NewFaulty(memory)
+	s := faultstore.NewFaulty(memory)
 	for i, want := range []int{3, 3} { // sums, manifest, binary; then nothing more
 		v, err := archive.Check(t.Context(), s, p.Digest, p.Policy)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := s.Calls(archivetest.Put); n != want || s.Calls(archivetest.Delete) != 0 {
+		if n := s.Calls(faultstore.Put); n != want || s.Calls(faultstore.Delete) != 0 {
 			t.Errorf("check %d: %d blobs were put", i+1, n)
 		}
 		r, size, err := v.Open(t.Context(), "LICENSE")

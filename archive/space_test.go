@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/faultstore"
 )
 
 // Policy.Room is called before anything is written, and counts each missing file once. It is not called if no file is
@@ -16,13 +17,13 @@ func TestFreeSpaceIsCheckedFirst(t *testing.T) {
 	files := map[string][]byte{"LICENSE": bytes.Repeat([]byte("free "), 1000), "COPY": bytes.Repeat([]byte("free "), 1000)}
 	for _, format := range []archive.Format{archive.Zip, archive.TarGzip} {
 		memory := &archivetest.Memory{}
-		s := archivetest.NewFaulty(memory)
+		s := faultstore.NewFaulty(memory)
 		p := staged(t, memory, archivetest.Spec{Format: format, Files: files})
 		full := errors.New("no room")
 		var asked []archive.Unpacking
 		answer := full
 		p.Policy.Room = func(_ context.Context, u archive.Unpacking) error {
-			if n := s.Calls(archivetest.Put); n > 0 {
+			if n := s.Calls(faultstore.Put); n > 0 {
 				t.Errorf("%s: asked after %d blobs were put", format, n)
 			}
 			asked = append(asked, u)

@@ -1,9 +1,5 @@
 package tracking
 
-import "slices"
-
-const maxCutLines = 8
-
 // CutWork lists the requests, connections and jobs that restarts have aborted. It copies the member.cut events from a
 // run's event log, so that they remain when the log drops old lines. Its size does not depend on the number of members.
 type CutWork struct {
@@ -23,36 +19,4 @@ type CutWork struct {
 
 	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
-}
-
-// CutWork returns the requests, connections and jobs that restarts aborted during r, or nil if there were none.
-func (r Run) CutWork() *CutWork {
-	if r.Cut == nil || r.Cut.Run != r.ID {
-		return nil
-	}
-	return r.Cut
-}
-
-// MarkCutJobs sets [CutWork.Jobs], after an event of type member.cut was added. It does not change copies of r.
-func (r *Run) MarkCutJobs() {
-	if old := r.CutWork(); old != nil {
-		marked := *old
-		marked.Jobs = true
-		r.Cut = &marked
-	}
-}
-
-// noteCut counts l, an event about requests or jobs that a restart has aborted. It keeps the first few in r.Cut, so
-// that they remain when the event log drops old lines. It does not change copies of r.
-func (r *Run) noteCut(l Line) {
-	c := CutWork{Run: r.ID}
-	if old := r.CutWork(); old != nil {
-		c = *old
-	}
-	c.Total++
-	l.Seq = c.Total
-	if len(c.Lines) < maxCutLines {
-		c.Lines = append(slices.Clip(c.Lines), l)
-	}
-	r.Cut = &c
 }

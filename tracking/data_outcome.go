@@ -1,7 +1,5 @@
 package tracking
 
-import "slices"
-
 // Values of [DataOutcome.Outcome]: what happened to a member's application data when it rolled back.
 const (
 	DataKept      = "kept"      // the backed-up files are unchanged, or the previous binary checked it can read them
@@ -28,20 +26,4 @@ type DataOutcome struct {
 
 	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
-}
-
-// NoteData stores d, the effect of a rollback on one member's data, in r.Data. It keeps another member's outcome
-// instead if that needs more attention: [DataUnchecked] ranks highest, then [DataReplaced].
-func (r *Run) NoteData(d DataOutcome) {
-	byAttention := []string{DataKept, DataReplaced, DataUnchecked}
-	stored := r.Data
-	storedRanksHigher := slices.Index(byAttention, stored.Outcome) > slices.Index(byAttention, d.Outcome)
-	if stored.Member != d.Member && storedRanksHigher {
-		return
-	}
-
-	d.Run = r.ID
-	d.Text = shorten(oneLine(d.Text))
-	d.Rest = shorten(oneLine(d.Rest))
-	r.Data = d
 }

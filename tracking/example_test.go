@@ -7,7 +7,6 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -27,26 +26,19 @@ func ExampleFile() {
 
 	ctx := context.Background()
 	for {
-		data, rev, err := store.Load(ctx, tracking.KeyRun)
+		data, rev, err := store.Load(ctx, "run")
 		if err != nil {
 			log.Fatal(err)
 		}
-		run, err := tracking.DecodeRun(data)
-		if err != nil {
-			log.Fatal(err)
-		}
-		run.Status = tracking.Staged
-		if data, err = run.Encode(); err != nil {
-			log.Fatal(err)
-		}
-		rev, err = store.Swap(ctx, tracking.KeyRun, rev, data)
+		data = append(data, "staged"...)
+		rev, err = store.Swap(ctx, "run", rev, data)
 		if errors.Is(err, tracking.ErrConflict) {
 			continue
 		}
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println(run.Status, "as revision", rev)
+		fmt.Println(string(data), "as revision", rev)
 		return
 	}
 	// Output: staged as revision 1
@@ -73,31 +65,11 @@ func ExampleStore_wait() {
 		log.Fatal(err)
 	}
 	go func() {
-		if _, err := store.Swap(ctx, tracking.KeyRun, "", []byte(`{"format":1}`)); err != nil {
+		if _, err := store.Swap(ctx, "run", "", []byte(`{"format":1}`)); err != nil {
 			log.Print(err)
 		}
 	}()
 	keys, _, err := store.Wait(ctx, place)
 	fmt.Println(keys, err)
 	// Output: [run] <nil>
-}
-
-func ExampleRun_Profile() {
-	noon := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
-	run := tracking.Run{Status: tracking.Working}
-	run.Add(noon, "", "run.started", "started by jane")
-	run.Add(noon.Add(3*time.Second), "m2", "member.restarting", "restarting")
-	run.Turns = []tracking.Turn{{Member: "m2", Addr: "https://10.0.0.12:8092", State: tracking.Restarting}}
-
-	profile, _ := run.Profile()
-	fmt.Println(profile.Name)
-	fmt.Println(profile.Params[tracking.ParamWorkingNode], profile.Params[tracking.ParamWorkingState])
-	for _, line := range profile.Params[tracking.ParamTranscript].([]string) {
-		fmt.Println(line)
-	}
-	// Output:
-	// rackn-system-upgrade-tracking
-	// https://10.0.0.12:8092 m2 restarting
-	// 2026-11-22T12:00:00Z started by jane
-	// 2026-11-22T12:00:03Z m2: restarting
 }

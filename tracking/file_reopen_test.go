@@ -26,7 +26,7 @@ func TestFileReopen(t *testing.T) {
 func TestFileReopenOthers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "record.json")
 	f := open(t, path)
-	old, err := f.Swap(t.Context(), tracking.KeyRun, "", []byte(`{"format":1}`))
+	old, err := f.Swap(t.Context(), "run", "", []byte(`{"format":1}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,16 +40,16 @@ func TestFileReopenOthers(t *testing.T) {
 	if err := f.Reopen(); !errors.Is(err, tracking.ErrLocked) {
 		t.Errorf("Reopen while another File is open: %v, want ErrLocked", err)
 	}
-	if _, _, err := f.Load(t.Context(), tracking.KeyRun); !errors.Is(err, fs.ErrClosed) {
+	if _, _, err := f.Load(t.Context(), "run"); !errors.Is(err, fs.ErrClosed) {
 		t.Errorf("Load after a Reopen that failed: %v, want fs.ErrClosed", err)
 	}
-	if _, err := other.Swap(t.Context(), tracking.KeyRun, old, []byte(`{"format":1,"rev":2}`)); err != nil {
+	if _, err := other.Swap(t.Context(), "run", old, []byte(`{"format":1,"rev":2}`)); err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(other.Close(), f.Reopen()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.Swap(t.Context(), tracking.KeyRun, old, []byte(`{"format":1,"rev":3}`)); !errors.Is(err, tracking.ErrConflict) {
+	if _, err := f.Swap(t.Context(), "run", old, []byte(`{"format":1,"rev":3}`)); !errors.Is(err, tracking.ErrConflict) {
 		t.Errorf("Swap of what the successor has replaced: %v, want ErrConflict", err)
 	}
 	if _, _, err := f.Wait(t.Context(), old); err != nil {

@@ -54,7 +54,7 @@ func write(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "record.json")
 	f := open(t, path)
-	if _, err := f.Swap(t.Context(), tracking.KeyRun, "", []byte(`{"format":1,"status":"working"}`)); err != nil {
+	if _, err := f.Swap(t.Context(), "run", "", []byte(`{"format":1,"status":"working"}`)); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Close(); err != nil {
@@ -220,10 +220,10 @@ func TestFilePaths(t *testing.T) {
 		t.Skip("needs symbolic links: ", err)
 	}
 	f := open(t, link)
-	if _, rev, err := f.Load(t.Context(), tracking.KeyRun); rev != "1" || err != nil {
+	if _, rev, err := f.Load(t.Context(), "run"); rev != "1" || err != nil {
 		t.Errorf("through a link: revision %q, %v", rev, err)
 	}
-	if _, err := f.Swap(t.Context(), tracking.KeyRun, "1", nil); err != nil {
+	if _, err := f.Swap(t.Context(), "run", "1", nil); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Readlink(link); err != nil {

@@ -11,6 +11,14 @@ import (
 // was loaded.
 var ErrConflict = errors.New("the value has changed")
 
+// ErrFormat is returned, possibly wrapped, for a value in a newer format than this library version supports. Do not act
+// on such a value, and do not overwrite it.
+var ErrFormat = errors.New("written by a newer release")
+
+// ErrDamaged is returned, possibly wrapped, for corrupt stored data: truncated, altered by a failing disk, or edited
+// manually. Such data are never treated as an empty value, because that would lose a running upgrade.
+var ErrDamaged = errors.New("damaged")
+
 // A Revision identifies one version of a key's value, for compare-and-swap. It is opaque outside the [Store] that
 // issued it. A key that was never written has the revision "".
 type Revision string

@@ -25,10 +25,10 @@ const (
 	// Rejoining means that the new binary is running, and has yet to prove healthy.
 	Rejoining State = "rejoining"
 
-	// Accepted means that the leader found the new binary healthy. The member then reports its result in a [LastWord].
+	// Accepted means that the leader found the new binary healthy. The member then reports its result.
 	Accepted State = "accepted"
 
-	// Done means that the member has completed its turn. It is stored in a [LastWord], never in a [Turn].
+	// Done means that the member has completed its turn. It is never stored in a [Turn].
 	Done State = "done"
 
 	// Skipped means that the run left the member out. It is never stored in a [Turn].
@@ -63,10 +63,10 @@ type Turn struct {
 	// waiting for the member.
 	Budget time.Duration `json:"budget"`
 
-	// OldBoot identifies the member's process before the restart, which claimed the turn. See [Report.Boot].
+	// OldBoot identifies the member's process before the restart, which claimed the turn.
 	OldBoot string `json:"old_boot"`
 
-	// NewBoot identifies the member's process after the restart. See [Report.Boot].
+	// NewBoot identifies the member's process after the restart.
 	NewBoot string `json:"new_boot"`
 
 	// Asked is a nonce that the member writes to request permission to restart.
@@ -91,7 +91,7 @@ type Turn struct {
 	// if unknown.
 	Confirm time.Duration `json:"confirm,omitempty"`
 
-	// Waiting explains why this turn is not progressing. It replaces [Run.Waiting] while several members are upgrading.
+	// Waiting explains why this turn is not progressing. It replaces the run's wait while several members are upgrading.
 	Waiting *Waiting `json:"waiting,omitempty"`
 
 	// Zone is the member's availability zone at the time when the turn was granted.

@@ -13,12 +13,13 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // peerReadyTimeout is how long PeerReport waits for the Ready hook. The requesting member waits only one second.
@@ -26,7 +27,7 @@ const peerReadyTimeout = 700 * time.Millisecond
 
 // PeerReport returns this member's version, readiness and other local state. Package httpapi serves it to the other
 // members. It waits less than a second for [Config.Ready], and caches that result briefly, so frequent calls are cheap.
-func (o internalOperations) PeerReport(ctx context.Context) (PeerReport, error) {
+func (o internalOperations) PeerReport(ctx context.Context) (peerapi.Report, error) {
 	report, err := o.machineReport(ctx)
 	if err != nil {
 		return report, record.Unavailable(err)
@@ -65,7 +66,7 @@ func (o internalOperations) PeerReport(ctx context.Context) (PeerReport, error) 
 
 // machineReport returns the seldom-changing part of the report that other members request from this one: localReport,
 // plus the state of the binary, journal and data on disk. It does not call the Ready hook.
-func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
+func (o *Orchestrator) machineReport(ctx context.Context) (peerapi.Report, error) {
 	report := o.localReport()
 	if broken := o.started.Journal.Now().Broken; broken != nil {
 		report.Journal = broken.Error()
@@ -90,9 +91,9 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 }
 
 // localReport returns the fields of a PeerReport that this process already knows, without querying anything.
-func (o *Orchestrator) localReport() PeerReport {
+func (o *Orchestrator) localReport() peerapi.Report {
 	journal := o.started.Journal.Now()
-	report := PeerReport{
+	report := peerapi.Report{
 		Member:          o.self,
 		Zone:            o.c.Zone,
 		Boot:            o.started.BootID,
@@ -100,8 +101,8 @@ func (o *Orchestrator) localReport() PeerReport {
 		Platform:        o.started.Platform().String(),
 		Previous:        o.binaries.PreviousVersion(),
 		Revoked:         o.trust.Revoked(),
-		Reads:           []int{tracking.Format},
-		Writes:          tracking.Format,
+		Reads:           []int{runstate.Format},
+		Writes:          runstate.Format,
 		Features:        compat.MemberFeatures(),
 		Floor:           journal.Floor,
 		Bake:            o.bake.Status(),

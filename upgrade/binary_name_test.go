@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
@@ -46,10 +47,10 @@ func TestBinaryUnderAnotherName(t *testing.T) {
 			if _, err := archive.Pack(&b, pack); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := p.Stage(t.Context(), &b, StageOptions{Size: -1}); err != nil {
+			if _, err := p.Stage(t.Context(), &b, api.StageOptions{Size: -1}); err != nil {
 				t.Fatal(err)
 			}
-			report, err := p.Check(t.Context(), CheckOptions{})
+			report, err := p.Check(t.Context(), api.CheckOptions{})
 			if err != nil || !report.Ready {
 				t.Errorf("check: %+v, %v", report.Checks, err)
 			}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -44,7 +45,7 @@ func (b build) Swap(ctx context.Context, key string, old tracking.Revision, valu
 	defer b.all.mu.Unlock()
 	marks := map[string]bool{}
 	whose := "boot" // each process creates a new report
-	if key == tracking.KeyRun || key == tracking.KeyPlan {
+	if key == runstate.KeyRun || key == runstate.KeyPlan {
 		whose = "id"
 	}
 	b.mark(marks, fmt.Sprint(key, " ", v[whose]), v)
@@ -132,11 +133,11 @@ func TestBuildsWithNewerFormat(t *testing.T) {
 		InBubble(t, string(state), func(t *testing.T) {
 			f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
 			swap := func(old, by string) (before []byte) {
-				before, rev, err := f.Record.Load(t.Context(), tracking.KeyRun)
+				before, rev, err := f.Record.Load(t.Context(), runstate.KeyRun)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, err := f.Record.Swap(t.Context(), tracking.KeyRun, rev, bytes.Replace(before, []byte(old),
+				if _, err := f.Record.Swap(t.Context(), runstate.KeyRun, rev, bytes.Replace(before, []byte(old),
 					[]byte(by), 1)); err != nil {
 					t.Fatal(err)
 				}
@@ -149,7 +150,7 @@ func TestBuildsWithNewerFormat(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			was, versions := f.Out, f.Versions()
-			read, _, err := f.Record.Load(t.Context(), tracking.KeyRun)
+			read, _, err := f.Record.Load(t.Context(), runstate.KeyRun)
 			if err != nil {
 				t.Fatal(err)
 			}

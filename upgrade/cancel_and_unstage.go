@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -21,9 +23,9 @@ import (
 // If opt.SchemaUnchanged names a version, Unstage retracts that version's call of [Started.NoWayBack], so that older
 // fleet members may serve again. This is refused (NotRetractable) after [Orchestrator.Commit] has finalized the
 // version, and while a member serves with that version or a newer one.
-func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
+func (o *Orchestrator) Unstage(ctx context.Context, opt api.UnstageOptions) error {
 	if opt.SchemaUnchanged != "" {
-		return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+		return o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 			return v.DeclareUnchanged(opt.SchemaUnchanged, opt.By, opt.Note)
 		})
 	}
@@ -41,11 +43,11 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 
 // cancelOrRemoveRun cancels the run in progress, or else removes the staged or ended run. It then waits until that has
 // taken effect on this member.
-func (o *Orchestrator) cancelOrRemoveRun(ctx context.Context, opt UnstageOptions) error {
+func (o *Orchestrator) cancelOrRemoveRun(ctx context.Context, opt api.UnstageOptions) error {
 	// The callback is repeated after a write conflict, and only its last attempt counts.
 	var cancelledID string // the run that is being cancelled
 	var removed bool       // this call has removed a run
-	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	err := o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		cancelledID = ""
 		removed = false
 
@@ -74,7 +76,7 @@ func (o *Orchestrator) cancelOrRemoveRun(ctx context.Context, opt UnstageOptions
 }
 
 // cancelledRun returns the run in v with the operator's request to cancel it, or nil if that is already recorded.
-func cancelledRun(v *decide.View, opt UnstageOptions) *tracking.Run {
+func cancelledRun(v *decide.View, opt api.UnstageOptions) *runstate.Run {
 	// A pending rollback already implies the cancellation, and can itself be cancelled once it has started.
 	if v.Run.GoesBack() || v.Run.Wish == tracking.Cancel {
 		return nil
@@ -84,14 +86,14 @@ func cancelledRun(v *decide.View, opt UnstageOptions) *tracking.Run {
 	run.Wish = tracking.Cancel
 	run.CancelledBy = opt.By
 	run.Waiting = v.Run.Waiting
-	run.SetNote(tracking.RunNote{Of: run.ID, By: opt.By, Cancel: true, Note: opt.Note})
+	run.SetNote(runstate.RunNote{Of: run.ID, By: opt.By, Cancel: true, Note: opt.Note})
 	run.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no further member is started")
 	return &run
 }
 
 // removedRun returns the value to write to the record in order to remove the staged or ended run in v, and the result
 // of any ended rolling restart. It returns nil if there is nothing to write.
-func removedRun(v *decide.View, by string) (*tracking.Run, error) {
+func removedRun(v *decide.View, by string) (*runstate.Run, error) {
 	if v.Run.Restart.InProgress() { // the restart began after Unstage looked for one
 		return nil, v.Restarting()
 	}
@@ -122,7 +124,7 @@ const unstageRetryWindow = time.Minute
 // awaitCancelled waits until the cancelled run is removed. It returns early if this member is about to restart, because
 // the open request would delay the restart.
 func (o *Orchestrator) awaitCancelled(ctx context.Context, run string) error {
-	err := o.record.Until(ctx, func(r tracking.Run) bool {
+	err := o.record.Until(ctx, func(r runstate.Run) bool {
 		own := r.Turn(o.self)
 		aboutToRestart := own != nil && own.State != tracking.Granted && own.State != tracking.Claimed
 		removed := r.ID != run || r.Status == tracking.None

@@ -7,9 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -18,18 +20,18 @@ func TestBeginWhileCancelling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Restarting), func() {
-			go func() { _ = f.At("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
+			go func() { _ = f.At("m3").Unstage(t.Context(), api.UnstageOptions{By: "jane"}) }()
 			synctest.Wait() // it is on record
 			for what, begin := range map[string]func(*Proc) error{
 				"start":    func(p *Proc) error { _, err := p.Start(t.Context(), StartOptions{}); return err },
-				"retry":    func(p *Proc) error { _, err := p.Retry(t.Context(), RetryOptions{}); return err },
-				"rollback": func(p *Proc) error { _, err := p.Rollback(t.Context(), RollbackOptions{}); return err },
+				"retry":    func(p *Proc) error { _, err := p.Retry(t.Context(), api.RetryOptions{}); return err },
+				"rollback": func(p *Proc) error { _, err := p.Rollback(t.Context(), api.RollbackOptions{}); return err },
 				"stage": func(p *Proc) error {
-					_, err := p.Stage(t.Context(), strings.NewReader("something else"), StageOptions{Size: -1})
+					_, err := p.Stage(t.Context(), strings.NewReader("something else"), api.StageOptions{Size: -1})
 					return err
 				},
 				"stage it again": func(p *Proc) error {
-					_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
+					_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), api.StageOptions{Size: -1})
 					return err
 				},
 			} {
@@ -38,8 +40,8 @@ func TestBeginWhileCancelling(t *testing.T) {
 					t.Errorf("%s: %+v", what, no)
 				}
 			}
-			c, err := f.At("m1").Check(t.Context(), CheckOptions{})
-			if k := CheckOf(c.Checks, "m1", "run-in-progress"); err != nil || k.Result != Fail ||
+			c, err := f.At("m1").Check(t.Context(), api.CheckOptions{})
+			if k := CheckOf(c.Checks, "m1", "run-in-progress"); err != nil || k.Result != api.Fail ||
 				!strings.Contains(k.Title, "being cancelled") || strings.Contains(k.Fix.Text, "cancel it") {
 				t.Errorf("check: %v, %+v", err, k)
 			}
@@ -69,7 +71,7 @@ func TestCancelledForAll(t *testing.T) {
 		f.At("m2").Kill(ErrKilled)
 		f.Rest()
 		var statuses []Status
-		f.Once(func(r tracking.Run) bool { return r.Status == tracking.Failed }, func() {
+		f.Once(func(r runstate.Run) bool { return r.Status == tracking.Failed }, func() {
 			s, err := f.At("m3").Status(t.Context())
 			if err != nil {
 				t.Error(err)
@@ -78,7 +80,7 @@ func TestCancelledForAll(t *testing.T) {
 		})
 		f.Start("m3", StartOptions{})
 		time.Sleep(30 * time.Second)
-		if err := f.At("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}); err != nil {
+		if err := f.At("m3").Unstage(t.Context(), api.UnstageOptions{By: "jane"}); err != nil {
 			t.Fatal(err)
 		}
 		f.AwaitRemoved()

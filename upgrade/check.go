@@ -24,7 +24,7 @@ import (
 // cluster are checked. Concurrent calls with the same options share one result.
 //
 // With opt.Installed, Check tests what [Orchestrator.Restart] needs to start the installed files instead.
-func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport, error) {
+func (o *Orchestrator) Check(ctx context.Context, opt api.CheckOptions) (api.CheckReport, error) {
 	if opt.Here {
 		return o.machineChecks.share(ctx, opt, o.checkMachine)
 	}
@@ -36,14 +36,14 @@ func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport
 
 // checkMachine runs the pre-upgrade checks of the local machine only. Unless the request is about a rollback, a fleet
 // member also checks that the application would notice if its binary became too old for the shared data.
-func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (CheckReport, error) {
+func (o *Orchestrator) checkMachine(ctx context.Context, opt api.CheckOptions) (api.CheckReport, error) {
 	if opt.Installed {
 		return o.checkInstalledHere(ctx, opt), nil
 	}
 
 	v, err := o.observeOwn(ctx)
 	if err != nil {
-		return CheckReport{}, record.Unavailable(err)
+		return api.CheckReport{}, record.Unavailable(err)
 	}
 
 	report, err := o.checker.ForRequest(o.asOld.Describe(ctx), v, opt)
@@ -59,16 +59,16 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 }
 
 // checkAll runs the checks of this machine, the other members and the cluster, and merges them into one report.
-func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
+func (o *Orchestrator) checkAll(ctx context.Context, opt api.CheckOptions) (api.CheckReport, error) {
 	// unseen lists the members that respond, although the membership still reports them as unhealthy.
 	view, unseen, err := o.observeSettled(ctx)
 	if err != nil {
-		return CheckReport{}, record.Unavailable(err)
+		return api.CheckReport{}, record.Unavailable(err)
 	}
 	alarms := o.alarms(&view, o.askVersions(ctx, &view))
 
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
-		return CheckReport{}, err
+		return api.CheckReport{}, err
 	}
 
 	// A fleet may store an old archive just to supply its members. That starts no upgrade, so no other check applies.
@@ -81,7 +81,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	// Excluded members count as down for the quorum, so check the quorum first. Then remove them from the view, because
 	// they take no part in any other check.
 	if err := view.CheckExcludable(opt.Forget); err != nil {
-		return CheckReport{}, err
+		return api.CheckReport{}, err
 	}
 	quorum := checkQuorum(&view, opt)
 	view = view.Without(opt.Forget)
@@ -89,7 +89,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	// whyNotChecked gives the reason for each member that has not checked its own machine.
 	report, whyNotChecked, err := o.checkMemberMachines(ctx, &view, opt, unseen)
 	if err != nil {
-		return CheckReport{}, err
+		return api.CheckReport{}, err
 	}
 	report.Members = appendMemberBriefs(report.Members, &view)
 
@@ -116,11 +116,11 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 // checkMemberMachines concurrently checks this machine, those of the other members, and the members' certificates. It
 // returns this machine's report with all these checks in it. The members in unseen are asked although they are listed
 // as unhealthy. unchecked holds, by ID, why a member has no results.
-func (o *Orchestrator) checkMemberMachines(ctx context.Context, v *decide.View, opt CheckOptions,
-	unseen []string) (report CheckReport, unchecked map[string]string, err error) {
-	machineOpt := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
+func (o *Orchestrator) checkMemberMachines(ctx context.Context, v *decide.View, opt api.CheckOptions,
+	unseen []string) (report api.CheckReport, unchecked map[string]string, err error) {
+	machineOpt := api.CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
 
-	var otherMachines, certificates []Check
+	var otherMachines, certificates []api.Check
 	var checking sync.WaitGroup
 	if !fetchesByWave(v, opt) { // if members fetch by wave, the canary must not wait for the other members' checks
 		checking.Go(func() { otherMachines, unchecked = o.peers.Check(ctx, v, machineOpt, unseen) })
@@ -129,7 +129,7 @@ func (o *Orchestrator) checkMemberMachines(ctx context.Context, v *decide.View, 
 	report, err = o.Check(ctx, machineOpt)
 	checking.Wait()
 	if err != nil {
-		return CheckReport{}, nil, err
+		return api.CheckReport{}, nil, err
 	}
 
 	report.Checks = slices.Concat(report.Checks, otherMachines, certificates)
@@ -137,10 +137,10 @@ func (o *Orchestrator) checkMemberMachines(ctx context.Context, v *decide.View, 
 }
 
 // appendMemberBriefs appends a summary of each member of v to briefs.
-func appendMemberBriefs(briefs []MemberBrief, v *decide.View) []MemberBrief {
+func appendMemberBriefs(briefs []api.MemberBrief, v *decide.View) []api.MemberBrief {
 	for _, m := range v.Members {
 		member := v.StatusMember(m)
-		brief := MemberBrief{ID: member.ID, Role: member.Role, Version: member.Version, Healthy: member.Healthy}
+		brief := api.MemberBrief{ID: member.ID, Role: member.Role, Version: member.Version, Healthy: member.Healthy}
 		briefs = append(briefs, brief)
 	}
 	return briefs
@@ -148,7 +148,7 @@ func appendMemberBriefs(briefs []MemberBrief, v *decide.View) []MemberBrief {
 
 // applyCheckOptions adapts the results in checks to the operator's options, and returns them. It marks the skipped
 // checks, excuses the members that the rollout can do without, and notes which members a result does not cover.
-func (o *Orchestrator) applyCheckOptions(checks []Check, v *decide.View, opt CheckOptions) []Check {
+func (o *Orchestrator) applyCheckOptions(checks []api.Check, v *decide.View, opt api.CheckOptions) []api.Check {
 	precheck.Skip(checks, opt.Skip)
 	checks = v.ExcuseMembers(checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
 
@@ -192,13 +192,13 @@ func excludedMembers(v *decide.View) (ids []string) {
 
 // noteExcluded appends "not counting" and the members in ids to the title of the check id, if that check passed. The
 // operator then sees that the result does not cover the members excluded from the upgrade.
-func noteExcluded(checks []Check, id string, ids []string) {
+func noteExcluded(checks []api.Check, id string, ids []string) {
 	if len(ids) == 0 {
 		return
 	}
 	for i := range checks {
 		check := &checks[i]
-		if check.ID == id && check.Result == Pass {
+		if check.ID == id && check.Result == api.Pass {
 			check.Title = strings.TrimSuffix(check.Title, ".") + ", not counting " + strings.Join(ids, " ") + "."
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
@@ -15,8 +17,8 @@ import (
 
 // checkNewRun returns this member's check result if the members can perform run. Otherwise it returns a refusal, or
 // record.ErrRetry if the recorded run has changed during the checks.
-func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
-	request decide.Launch) (tracking.Checked, error) {
+func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *runstate.Run, release archive.Verified,
+	request decide.Launch) (runstate.Checked, error) {
 	checked, err := o.runChecks(ctx, v, run, release, request)
 	if err == nil {
 		return checked, nil
@@ -24,20 +26,20 @@ func (o *Orchestrator) checkNewRun(ctx context.Context, v *decide.View, run *tra
 
 	// The checks may have failed because the archive was removed meanwhile.
 	if o.runHasChanged(ctx, &v.Run) {
-		return tracking.Checked{}, record.ErrRetry
+		return runstate.Checked{}, record.ErrRetry
 	}
 
 	// An upgrade has probed its new binary. Refused notifies the application if that probe is what has failed.
 	if run.Kind != tracking.KindRollback {
 		o.events.Refused(ctx, &v.Run, err)
 	}
-	return tracking.Checked{}, err
+	return runstate.Checked{}, err
 }
 
 // runChecks tests the prerequisites of the new run, and returns this member's summary of them. It returns a refusal if
 // a blocking check fails on any member, unless the run is in a fleet and would simply skip this member.
-func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *tracking.Run, release archive.Verified,
-	request decide.Launch) (tracking.Checked, error) {
+func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *runstate.Run, release archive.Verified,
+	request decide.Launch) (runstate.Checked, error) {
 	if run.Kind == tracking.KindRollback {
 		return o.checkRollback(ctx, *v, *run, request)
 	}
@@ -54,7 +56,7 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 	if skipsFailingMember(v, checks, run.Rules.Rollout) {
 		// This member fails a check, but the fleet can upgrade without it. A summary with a run ID would count as
 		// passed, so return only the version. The run then checks this member again, and skips it.
-		return tracking.Checked{Version: ownSummary.Version}, nil
+		return runstate.Checked{Version: ownSummary.Version}, nil
 	}
 
 	// Add the checks of all members that take part.
@@ -70,12 +72,12 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *track
 
 // skipsFailingMember reports whether this member's checks have a blocking failure, and a fleet's run with these waves
 // would skip the member for it.
-func skipsFailingMember(v *decide.View, checks []Check, waves tracking.Rollout) bool {
+func skipsFailingMember(v *decide.View, checks []api.Check, waves tracking.Rollout) bool {
 	if precheck.Refuse(checks) == nil {
 		return false // nothing blocks the run
 	}
 
-	doesNotStart := func(check Check) bool { return check.ID == precheck.Starts && check.Result == Fail }
+	doesNotStart := func(check api.Check) bool { return check.ID == precheck.Starts && check.Result == api.Fail }
 	if slices.ContainsFunc(checks, doesNotStart) {
 		return false // a binary that does not start is always refused
 	}

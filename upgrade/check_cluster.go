@@ -20,17 +20,17 @@ import (
 //
 // unseen lists the members that respond although the membership reports them unhealthy. unchecked maps each member that
 // has not run its own checks to the reason.
-func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum []Check, unseen []string,
-	unchecked map[string]string) []Check {
+func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum []api.Check, unseen []string,
+	unchecked map[string]string) []api.Check {
 	if v.Standalone() {
 		return checkDistinct(v) // clones count as one member
 	}
 
 	healthy := v.MembersHealthy()
-	checks := []Check{healthy, v.LeaderKnown()}
+	checks := []api.Check{healthy, v.LeaderKnown()}
 	checks = append(checks, quorum...)
 	checks = append(checks, o.checkLeadershipTransfer(ctx, v), checkMembersChecked(v, unchecked))
-	if healthy.Result == Fail {
+	if healthy.Result == api.Fail {
 		o.explainUnhealthy(&checks[0], v, unseen)
 	}
 
@@ -41,7 +41,7 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum 
 }
 
 // explainUnhealthy adds what this member knows about the cause to the failed check of the members' health.
-func (o *Orchestrator) explainUnhealthy(check *Check, v *decide.View, unseen []string) {
+func (o *Orchestrator) explainUnhealthy(check *api.Check, v *decide.View, unseen []string) {
 	if len(unseen) > 0 {
 		check.Seen, check.Fix.Text = peer.DescribeUnseen(v, unseen)
 		check.Title = "Not all members can reach each other."
@@ -65,30 +65,30 @@ func describeDuplicates(ids []string) string {
 }
 
 // checkDistinct returns a warning if several servers share a member ID, and nil otherwise.
-func checkDistinct(v *decide.View) []Check {
+func checkDistinct(v *decide.View) []api.Check {
 	ids := v.Duplicates()
 	if len(ids) == 0 {
 		return nil
 	}
-	return []Check{{
+	return []api.Check{{
 		ID:        api.CheckDistinct,
-		Severity:  Warning,
+		Severity:  api.Warning,
 		Skippable: true,
-		Result:    Fail,
+		Result:    api.Fail,
 		At:        v.Now,
 		Title:     "In this fleet, " + describeDuplicates(ids) + ".",
-		Fix:       Fix{Text: situation.SeparateDuplicates},
+		Fix:       api.Fix{Text: situation.SeparateDuplicates},
 		Why:       "they count as one member, so an upgrade reaches only one of them",
 	}}
 }
 
 // checkMembersChecked checks that every member has run the checks of its own machine. unchecked maps each member that
 // has not to the reason.
-func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
-	check := Check{
+func checkMembersChecked(v *decide.View, unchecked map[string]string) api.Check {
+	check := api.Check{
 		ID:       api.CheckOwn,
-		Severity: Blocker,
-		Result:   Pass,
+		Severity: api.Blocker,
+		Result:   api.Pass,
 		Title:    "Every member has checked its own machine.",
 		Why:      "a problem on one machine can only be detected on that machine",
 	}
@@ -105,7 +105,7 @@ func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
 		return check
 	}
 
-	check.Result = NotRun
+	check.Result = api.NotRun
 	check.Seen = strings.Join(causes, "; ")
 	if len(ids) == 1 {
 		check.Title = ids[0] + " runs its checks when the upgrade starts, before any member is changed."
@@ -116,9 +116,9 @@ func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
 }
 
 // checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
-func checkQuorum(v *decide.View, opt CheckOptions) []Check {
+func checkQuorum(v *decide.View, opt api.CheckOptions) []api.Check {
 	checks := v.QuorumChecks(opt.AllowOutage) // a single check, which assumes that all members are up
-	if checks[0].Result == Pass {
+	if checks[0].Result == api.Pass {
 		noteMembersDown(&checks[0], v.Without(opt.Forget).Members)
 		requireQuorumWithoutExcluded(&checks[0], v, opt)
 	}
@@ -126,7 +126,7 @@ func checkQuorum(v *decide.View, opt CheckOptions) []Check {
 }
 
 // noteMembersDown adds to a passed quorum check that its result depends on the return of those members that are down.
-func noteMembersDown(quorum *Check, members []cluster.Member) {
+func noteMembersDown(quorum *api.Check, members []cluster.Member) {
 	if slices.ContainsFunc(members, func(m cluster.Member) bool { return !m.Healthy }) {
 		quorum.Title = strings.TrimSuffix(quorum.Title, ".") + ", once the others answer."
 	}
@@ -134,7 +134,7 @@ func noteMembersDown(quorum *Check, members []cluster.Member) {
 
 // requireQuorumWithoutExcluded fails a passed quorum check if the quorum does not hold without the members in
 // opt.Forget. If the operator allows an outage, it only changes the check's title.
-func requireQuorumWithoutExcluded(quorum *Check, v *decide.View, opt CheckOptions) {
+func requireQuorumWithoutExcluded(quorum *api.Check, v *decide.View, opt api.CheckOptions) {
 	refusal := refusalWithoutExcluded(*v, opt.Forget)
 	if refusal == nil {
 		return
@@ -145,7 +145,7 @@ func requireQuorumWithoutExcluded(quorum *Check, v *decide.View, opt CheckOption
 		quorum.Title = problem + "; that outage is allowed."
 		return
 	}
-	quorum.Result = Fail
+	quorum.Result = api.Fail
 	quorum.Title = problem + "."
 	quorum.Fix.Text = refusal.Remedy
 }
@@ -172,10 +172,10 @@ func refusalWithoutExcluded(v decide.View, excluded []string) *Refusal {
 }
 
 // checkLeadershipTransfer returns a check that warns if the leader cannot transfer leadership before it restarts.
-func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v *decide.View) Check {
-	check := Check{
+func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v *decide.View) api.Check {
+	check := api.Check{
 		ID:        api.CheckHandOver,
-		Severity:  Warning,
+		Severity:  api.Warning,
 		Skippable: true,
 		Why:       "the leader transfers leadership before it restarts, so that clients do not wait for an election",
 	}
@@ -183,15 +183,15 @@ func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v *decide.Vi
 	err := o.probeLeadershipTransfer(ctx, v)
 	switch {
 	case err == nil:
-		check.Result = Pass
+		check.Result = api.Pass
 		check.Title = "Leadership can be transferred."
 	case errors.Is(err, errors.ErrUnsupported):
-		check.Result = Fail
+		check.Result = api.Fail
 		check.Title = "Leadership cannot be transferred here: the leader restarts last, without stepping down."
 		check.Seen = err.Error()
-		check.Fix = Fix{Text: "expect writes to fail from the leader's exit until a new leader is elected or it is back"}
+		check.Fix = api.Fix{Text: "expect writes to fail from the leader's exit until a new leader is elected or it is back"}
 	default:
-		check.Result = NotRun
+		check.Result = api.NotRun
 		check.Title = "It is not known whether leadership can be transferred."
 		check.Seen = err.Error()
 	}

@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -82,7 +84,7 @@ func TestClusterChecks(t *testing.T) {
 				staticCluster.letGo = c.letGo
 				p := staticCluster.at(t, NewMachine(t))
 				defer p.End()
-				r, err := p.Check(t.Context(), CheckOptions{AllowOutage: c.allow})
+				r, err := p.Check(t.Context(), api.CheckOptions{AllowOutage: c.allow})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -93,9 +95,9 @@ func TestClusterChecks(t *testing.T) {
 						continue
 					}
 					got = append(got, k.ID+" "+string(k.Result))
-					failed := k.Result == Fail
-					blocked = blocked || failed && k.Severity == Blocker
-					if failed && k.Fix.Text == "" || k.Title == "" || k.At.IsZero() || k.Skippable != (k.Severity == Warning) {
+					failed := k.Result == api.Fail
+					blocked = blocked || failed && k.Severity == api.Blocker
+					if failed && k.Fix.Text == "" || k.Title == "" || k.At.IsZero() || k.Skippable != (k.Severity == api.Warning) {
 						t.Errorf("%+v", k)
 					}
 				}
@@ -151,19 +153,19 @@ func TestClusterPlan(t *testing.T) {
 				staticCluster.members, staticCluster.letGo = newStaticCluster(c.members).members, c.letGo
 				staticCluster.mu.Unlock()
 				for _, m := range staticCluster.members[1:] {
-					r := tracking.Report{Member: string(m.ID), Version: "1.0.0", Program: "sha256:00"}
+					r := runstate.Report{Member: string(m.ID), Version: "1.0.0", Program: "sha256:00"}
 					if m.ID == "m2" {
-						r.Last = &tracking.LastWord{Run: "old", Took: 38 * time.Second, Away: 1500 * time.Millisecond}
+						r.Last = &runstate.LastWord{Run: "old", Took: 38 * time.Second, Away: 1500 * time.Millisecond}
 					}
 					data, err := r.Encode()
 					if err != nil {
 						t.Fatal(err)
 					}
-					if _, err := staticCluster.record(t, p).Swap(t.Context(), tracking.KeyMember+string(m.ID), "", data); err != nil {
+					if _, err := staticCluster.record(t, p).Swap(t.Context(), runstate.KeyMember+string(m.ID), "", data); err != nil {
 						t.Fatal(err)
 					}
 				}
-				plan, err := p.Plan(t.Context(), CheckOptions{})
+				plan, err := p.Plan(t.Context(), api.CheckOptions{})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -198,13 +200,13 @@ func TestClusterPlanOfTwoVersions(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
-		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		Stage(t, f.At("m1"), "1.3.0")
 		for id := range f.Machines {
-			p, err := f.At(id).Plan(t.Context(), CheckOptions{})
+			p, err := f.At(id).Plan(t.Context(), api.CheckOptions{})
 			if err != nil || p.From != "1.1.0" || p.WayBack != "1.1.0 is kept next to the binary on every member" {
 				t.Errorf("%s: from %s, %s: %v", id, p.From, p.WayBack, err)
 			}
@@ -242,7 +244,7 @@ func TestReadOnlyCallersDelayNoUpgrade(t *testing.T) {
 						return
 					default:
 					}
-					if _, err := p.Check(t.Context(), CheckOptions{AllowOutage: i%30 == 0}); err != nil {
+					if _, err := p.Check(t.Context(), api.CheckOptions{AllowOutage: i%30 == 0}); err != nil {
 						t.Errorf("a check is refused: %v", err)
 						return
 					}

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -16,8 +18,8 @@ func TestRunInTheWay(t *testing.T) {
 		tracking.Staged:  "start it",
 		tracking.Working: "cancel it",
 	} {
-		k := checkIdle(&decide.View{Run: tracking.Run{Status: status}}, CheckOptions{Head: new(archive.Head)}, nil)
-		if k.Result != Fail || !strings.Contains(k.Fix.Text, want) {
+		k := checkIdle(&decide.View{Run: runstate.Run{Status: status}}, api.CheckOptions{Head: new(archive.Head)}, nil)
+		if k.Result != api.Fail || !strings.Contains(k.Fix.Text, want) {
 			t.Errorf("%s: %+v, want %q", status, k, want)
 		}
 	}

@@ -6,40 +6,41 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // checkInstalledHere checks that this member can restart into its installed file.
-func (o *Orchestrator) checkInstalledHere(ctx context.Context, opt CheckOptions) CheckReport {
-	checks := []Check{o.rolling.PreviewMember(ctx, opt)}
-	return CheckReport{
+func (o *Orchestrator) checkInstalledHere(ctx context.Context, opt api.CheckOptions) api.CheckReport {
+	checks := []api.Check{o.rolling.PreviewMember(ctx, opt)}
+	return api.CheckReport{
 		Ready:     precheck.Refuse(checks) == nil,
 		Installed: true,
 		Product:   o.started.Identity.Product,
 		Version:   o.started.Identity.Version,
 		Program:   o.started.Program.Base(),
 		Platform:  o.started.Platform(),
-		Members:   []MemberBrief{},
+		Members:   []api.MemberBrief{},
 		Checks:    checks,
 	}
 }
 
 // checkInstalled checks a restart of all members into their installed files.
-func (o *Orchestrator) checkInstalled(ctx context.Context, opt CheckOptions) (CheckReport, error) {
+func (o *Orchestrator) checkInstalled(ctx context.Context, opt api.CheckOptions) (api.CheckReport, error) {
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
-		return CheckReport{}, err
+		return api.CheckReport{}, err
 	}
 	view, unseen, err := o.observeSettled(ctx)
 	if err != nil {
-		return CheckReport{}, record.Unavailable(err)
+		return api.CheckReport{}, record.Unavailable(err)
 	}
 	o.askVersions(ctx, &view) // adds the members' versions to view
 
 	skip := decide.Union(o.c.SkipChecks, opt.Skip) // a restart passes this member's configured skips on to the others
-	machineOpt := CheckOptions{Here: true, Installed: true, Skip: skip, Probe: opt.Probe}
-	var others []Check
+	machineOpt := api.CheckOptions{Here: true, Installed: true, Skip: skip, Probe: opt.Probe}
+	var others []api.Check
 	var whyNotChecked map[string]string
 	var asking sync.WaitGroup
 	if !view.Fleet { // a fleet refuses the restart as a whole
@@ -48,11 +49,11 @@ func (o *Orchestrator) checkInstalled(ctx context.Context, opt CheckOptions) (Ch
 	report, err := o.Check(ctx, machineOpt)
 	asking.Wait()
 	if err != nil {
-		return CheckReport{}, err
+		return api.CheckReport{}, err
 	}
 
 	// A member that has not checked itself has only results that concern an upgrade.
-	others = slices.DeleteFunc(others, func(check Check) bool { return whyNotChecked[check.Member] != "" })
+	others = slices.DeleteFunc(others, func(check api.Check) bool { return whyNotChecked[check.Member] != "" })
 	unasked := slices.Sorted(maps.Keys(whyNotChecked))
 
 	report.Checks = slices.Concat(o.noteUpgradesOff(&view), report.Checks, others,
@@ -71,14 +72,14 @@ func (o *Orchestrator) checkInstalled(ctx context.Context, opt CheckOptions) (Ch
 
 // noteUpgradesOff returns the entry that explains why a packaged member's report has no checks of an upgrade. It
 // returns nil on any other member.
-func (o *Orchestrator) noteUpgradesOff(v *decide.View) []Check {
+func (o *Orchestrator) noteUpgradesOff(v *decide.View) []api.Check {
 	if !o.isPackaged() {
 		return nil
 	}
-	return []Check{{
+	return []api.Check{{
 		ID:       precheck.Enabled,
-		Severity: Warning,
-		Result:   NotRun,
+		Severity: api.Warning,
+		Result:   api.NotRun,
 		Title:    "Upgrades are off on this server, so this check is about restart --installed.",
 		At:       v.Now,
 	}}

@@ -10,22 +10,22 @@ import (
 
 // checkOlder returns a failed check if version next is older than a running version, or than the fleet's data requires.
 // The release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
-func checkOlder(v *decide.View, next string) []Check {
-	failure := func(memberID, title string) []Check {
-		return []Check{{
+func checkOlder(v *decide.View, next string) []api.Check {
+	failure := func(memberID, title string) []api.Check {
+		return []api.Check{{
 			ID:        api.CheckOlder,
 			Member:    memberID,
-			Severity:  Blocker,
+			Severity:  api.Blocker,
 			Skippable: true,
-			Result:    Fail,
+			Result:    api.Fail,
 			At:        v.Now,
 			Title:     title,
 			Why:       "an older binary may not read the data of a newer one",
-			Fix:       Fix{Text: "use a newer release, or add --skip-check archive-older if you intend to downgrade"},
+			Fix:       api.Fix{Text: "use a newer release, or add --skip-check archive-older if you intend to downgrade"},
 		}}
 	}
 
-	members := appendMemberBriefs([]MemberBrief{{ID: v.Self, Version: v.Local.Version}}, v)
+	members := appendMemberBriefs([]api.MemberBrief{{ID: v.Self, Version: v.Local.Version}}, v)
 	if newest := newestMemberAbove(members, next); newest.Version != "" {
 		return failure(newest.ID, fmt.Sprintf("%s is older than %s, which is running.", next, newest.Version))
 	}
@@ -37,7 +37,7 @@ func checkOlder(v *decide.View, next string) []Check {
 
 // newestMemberAbove returns the member with the newest version of those that are newer than floor, or the zero value if
 // there is none.
-func newestMemberAbove(members []MemberBrief, floor string) (newest MemberBrief) {
+func newestMemberAbove(members []api.MemberBrief, floor string) (newest api.MemberBrief) {
 	for _, member := range members {
 		if !isOlder(floor, member.Version) {
 			continue

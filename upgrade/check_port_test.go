@@ -6,7 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -15,13 +14,13 @@ import (
 func TestOpenPortWarns(t *testing.T) {
 	for name, c := range map[string]struct {
 		open int // index of the member
-		opt  CheckOptions
+		opt  api.CheckOptions
 		want api.Result // "" if there is no such check
 	}{
-		"its own":           {0, CheckOptions{}, Fail},
-		"asked by a member": {0, CheckOptions{Here: true}, Fail},
-		"skipped":           {0, CheckOptions{Skip: []string{api.CheckPort}}, api.Skipped},
-		"that of another":   {1, CheckOptions{}, ""},
+		"its own":           {0, api.CheckOptions{}, api.Fail},
+		"asked by a member": {0, api.CheckOptions{Here: true}, api.Fail},
+		"skipped":           {0, api.CheckOptions{Skip: []string{api.CheckPort}}, api.Skipped},
+		"that of another":   {1, api.CheckOptions{}, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			crew := newStaticCluster("m1* m2 m3")
@@ -30,8 +29,8 @@ func TestOpenPortWarns(t *testing.T) {
 			defer p.End()
 			synctest.Wait() // until Run has begun
 			r, err := p.Check(t.Context(), c.opt)
-			var k Check
-			if i := slices.IndexFunc(r.Checks, func(k Check) bool { return k.ID == api.CheckPort }); i >= 0 {
+			var k api.Check
+			if i := slices.IndexFunc(r.Checks, func(k api.Check) bool { return k.ID == api.CheckPort }); i >= 0 {
 				k = r.Checks[i]
 			}
 			if err != nil || !r.Ready || k.Result != c.want || c.want != "" && !strings.Contains(k.Seen, "192.0.2.1:7000") {

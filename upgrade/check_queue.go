@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 const (
@@ -28,11 +29,11 @@ type checkQueue struct {
 // A sharedCheck is a queued or running check. Its report and err are valid once done is closed.
 type sharedCheck struct {
 	done   chan struct{}
-	report CheckReport
+	report api.CheckReport
 	err    error
 }
 
-type checkFunc func(context.Context, CheckOptions) (CheckReport, error)
+type checkFunc func(context.Context, api.CheckOptions) (api.CheckReport, error)
 
 func newCheckQueue() *checkQueue {
 	return &checkQueue{running: make(chan struct{}, 1), pending: map[string]*sharedCheck{}}
@@ -40,16 +41,16 @@ func newCheckQueue() *checkQueue {
 
 // share returns the result of check for opt. If a check with the same options is pending, share waits for that result
 // instead of running another. It refuses the request if the queue is full.
-func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFunc) (CheckReport, error) {
+func (q *checkQueue) share(ctx context.Context, opt api.CheckOptions, check checkFunc) (api.CheckReport, error) {
 	encoded, err := json.Marshal(opt)
 	if err != nil {
-		return CheckReport{}, refuseUnfinished(err)
+		return api.CheckReport{}, refuseUnfinished(err)
 	}
 	key := string(encoded)
 
 	shared, isNew, err := q.join(key)
 	if err != nil {
-		return CheckReport{}, err
+		return api.CheckReport{}, err
 	}
 	if isNew {
 		// Other requests may wait for the result, so the check outlives this one.
@@ -64,7 +65,7 @@ func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFun
 		report.Checks = slices.Clone(report.Checks)
 		return report, shared.err
 	case <-ctx.Done():
-		return CheckReport{}, refuseUnfinished(context.Cause(ctx))
+		return api.CheckReport{}, refuseUnfinished(context.Cause(ctx))
 	}
 }
 
@@ -89,7 +90,7 @@ func (q *checkQueue) join(key string) (shared *sharedCheck, isNew bool, err erro
 
 // run waits until no other check is running, calls check, and stores the result in c. It uses the goroutine of the
 // first request, so that the HTTP server recovers from a panic.
-func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt CheckOptions, check checkFunc) {
+func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt api.CheckOptions, check checkFunc) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	defer close(c.done)

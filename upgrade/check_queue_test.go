@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // Identical requests share a result. Different requests wait, and are refused if the queue is full.
@@ -15,11 +17,11 @@ func TestChecksAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, made := newCheckQueue(), 0
 		ask := func(ctx context.Context, what int) error {
-			_, err := l.share(ctx, CheckOptions{Skip: []string{fmt.Sprint(what)}},
-				func(context.Context, CheckOptions) (CheckReport, error) {
+			_, err := l.share(ctx, api.CheckOptions{Skip: []string{fmt.Sprint(what)}},
+				func(context.Context, api.CheckOptions) (api.CheckReport, error) {
 					made++ // the race detector catches concurrent checks
 					time.Sleep(time.Second)
-					return CheckReport{}, nil
+					return api.CheckReport{}, nil
 				})
 			return err
 		}

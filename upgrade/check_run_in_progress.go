@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -12,13 +13,13 @@ import (
 
 // checkIdle checks that no other run, staged archive or rolling restart blocks an upgrade to rel. opt.Head is set if
 // the request is about an archive that has yet to be uploaded, rather than the staged one.
-func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
+func checkIdle(v *decide.View, opt api.CheckOptions, rel *archive.Release) api.Check {
 	run := &v.Run
-	check := Check{
+	check := api.Check{
 		ID:       api.CheckIdle,
 		Member:   v.Self,
-		Severity: Blocker,
-		Result:   Pass,
+		Severity: api.Blocker,
+		Result:   api.Pass,
 		Title:    "no other run is in progress",
 		At:       v.Now,
 	}
@@ -27,17 +28,17 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 	// run in progress, which is a blocker.
 	if run.Fleet.Halted != "" && run.Status != tracking.Working {
 		waiting := v.Waiting()
-		check.Severity = Warning
-		check.Result = Fail
+		check.Severity = api.Warning
+		check.Result = api.Fail
 		check.Title = "The fleet is halted: " + waiting.Message + "."
-		check.Fix = Fix{Text: waiting.Do}
+		check.Fix = api.Fix{Text: waiting.Do}
 		return check
 	}
 
 	if run.Restart.InProgress() {
-		check.Result = Fail
+		check.Result = api.Fail
 		check.Title = "A " + situation.RestartName(run.Restart) + " is in progress."
-		check.Fix = Fix{Text: "wait until it has ended, or cancel it"}
+		check.Fix = api.Fix{Text: "wait until it has ended, or cancel it"}
 		return check
 	}
 
@@ -53,14 +54,14 @@ func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 	}
 
 	// The recorded run blocks the upgrade.
-	check.Result = Fail
+	check.Result = api.Fail
 	check.Title, check.Fix.Text = explainBlockingRun(run, remedy)
 	return check
 }
 
 // explainBlockingRun returns the title and the fix of a check that fails because of run. The fix is remedy, unless run
 // is already being cancelled, so that the operator only has to wait.
-func explainBlockingRun(run *tracking.Run, remedy string) (title, fix string) {
+func explainBlockingRun(run *runstate.Run, remedy string) (title, fix string) {
 	if run.Wish == tracking.Cancel {
 		refusal := refuseCancelling(run)
 		return refusal.Message + ".", refusal.Remedy
@@ -70,7 +71,7 @@ func explainBlockingRun(run *tracking.Run, remedy string) (title, fix string) {
 
 // whyRunIsNoObstacle returns an explanation for the operator if the recorded run has already staged rel, or if the
 // upload that opt describes replaces that run. Otherwise it returns "".
-func whyRunIsNoObstacle(v *decide.View, opt CheckOptions, rel *archive.Release) string {
+func whyRunIsNoObstacle(v *decide.View, opt api.CheckOptions, rel *archive.Release) string {
 	run := &v.Run
 	sameArchive := rel != nil && string(rel.Sums) == run.Archive.Sums
 	isUpload := opt.Head != nil
@@ -87,7 +88,7 @@ func whyRunIsNoObstacle(v *decide.View, opt CheckOptions, rel *archive.Release) 
 
 // blockingRunRemedy reports whether the status of run blocks the request opt, and what the operator can do about that.
 // A run in progress blocks every request, and a staged archive only the upload of another.
-func blockingRunRemedy(run *tracking.Run, opt CheckOptions) (remedy string, blocks bool) {
+func blockingRunRemedy(run *runstate.Run, opt api.CheckOptions) (remedy string, blocks bool) {
 	isUpload := opt.Head != nil
 	switch {
 	case run.Status == tracking.Working:
@@ -101,7 +102,7 @@ func blockingRunRemedy(run *tracking.Run, opt CheckOptions) (remedy string, bloc
 }
 
 // describeBlockingRun returns a sentence about r and the operator who began it, for a request that r blocks.
-func describeBlockingRun(r *tracking.Run) string {
+func describeBlockingRun(r *runstate.Run) string {
 	switch r.Status {
 	case tracking.Staged:
 		return decide.Title(r.Archive) + " is already staged" + decide.By(r.By) + "."

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -16,14 +15,14 @@ func TestCheckTitles(t *testing.T) {
 	gone := []string{"m3"}
 	for _, tt := range []struct {
 		members  string
-		opt      CheckOptions
+		opt      api.CheckOptions
 		id, want string
 	}{
-		{"m1* m2 m3", CheckOptions{}, api.CheckMembers, "All members answer."},
-		{"m1* m2 m3! m4 m5", CheckOptions{Forget: gone}, api.CheckMembers, "not counting m3."},
-		{"m1* m2 m3", CheckOptions{}, api.CheckQuorum, "can restart safely."},
-		{"m1* m2 m3!", CheckOptions{}, api.CheckQuorum, "once the others answer."},
-		{"m1* m2 m3!", CheckOptions{Forget: gone, AllowOutage: true}, api.CheckQuorum, "that outage is allowed."},
+		{"m1* m2 m3", api.CheckOptions{}, api.CheckMembers, "All members answer."},
+		{"m1* m2 m3! m4 m5", api.CheckOptions{Forget: gone}, api.CheckMembers, "not counting m3."},
+		{"m1* m2 m3", api.CheckOptions{}, api.CheckQuorum, "can restart safely."},
+		{"m1* m2 m3!", api.CheckOptions{}, api.CheckQuorum, "once the others answer."},
+		{"m1* m2 m3!", api.CheckOptions{Forget: gone, AllowOutage: true}, api.CheckQuorum, "that outage is allowed."},
 	} {
 		t.Run(tt.want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -33,8 +32,8 @@ func TestCheckTitles(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				k := r.Checks[slices.IndexFunc(r.Checks, func(k Check) bool { return k.ID == tt.id })]
-				if k.Result != Pass || !strings.HasSuffix(k.Title, tt.want) {
+				k := r.Checks[slices.IndexFunc(r.Checks, func(k api.Check) bool { return k.ID == tt.id })]
+				if k.Result != api.Pass || !strings.HasSuffix(k.Title, tt.want) {
 					t.Errorf("%s: %s %q, want %q", tt.members, k.Result, k.Title, tt.want)
 				}
 			})

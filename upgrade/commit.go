@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -25,18 +25,18 @@ import (
 //	OldProcess       an old process is still running after a hand-over
 //	NothingToCommit  no previous binary is kept
 //	Baking           a member that could still roll back has not confirmed the end of its observation
-func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
+func (o *Orchestrator) Commit(ctx context.Context, opt api.CommitOptions) error {
 	if err := o.life.AwaitRunning(); err != nil {
 		return err
 	}
-	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	return o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		return o.committedRun(ctx, &v, opt.By)
 	})
 }
 
 // committedRun returns the run of v, marked as committed by the operator by, or nil if the run is already committed. If
 // a member still observes the new binary, committedRun ends that observation and returns record.ErrRetry instead.
-func (o *Orchestrator) committedRun(ctx context.Context, v *decide.View, by string) (*tracking.Run, error) {
+func (o *Orchestrator) committedRun(ctx context.Context, v *decide.View, by string) (*runstate.Run, error) {
 	// askVersions also updates v with the running versions, which decide whether an earlier commit still counts.
 	reports := o.askVersions(ctx, v)
 	if v.Committed() {
@@ -70,7 +70,7 @@ func (o *Orchestrator) committedRun(ctx context.Context, v *decide.View, by stri
 }
 
 // draftCommit returns the run of v, marked as committed by operator. previous is the version that the commit removes.
-func draftCommit(v *decide.View, operator, previous string) *tracking.Run {
+func draftCommit(v *decide.View, operator, previous string) *runstate.Run {
 	run := v.Draft()
 	run.Committed = v.Now
 	run.CommittedBy = operator

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -54,7 +55,7 @@ func TestClusterCommit(t *testing.T) {
 		f.Away = 2 * time.Minute
 		f.At("m3").Kill(ErrKilled)
 		synctest.Wait()
-		if err := f.At("m1").Commit(t.Context(), CommitOptions{By: "jane"}); err != nil {
+		if err := f.At("m1").Commit(t.Context(), api.CommitOptions{By: "jane"}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -75,18 +76,18 @@ func TestClusterCommit(t *testing.T) {
 				t.Errorf("%s says that it keeps %s", m.ID, *m.Previous)
 			}
 		}
-		if err := f.At("m2").Commit(t.Context(), CommitOptions{}); err != nil {
+		if err := f.At("m2").Commit(t.Context(), api.CommitOptions{}); err != nil {
 			t.Errorf("again: %v", err)
 		}
-		_, err = f.At("m2").Rollback(t.Context(), RollbackOptions{})
+		_, err = f.At("m2").Rollback(t.Context(), api.RollbackOptions{})
 		RefusedFor(t, err, "Committed")
-		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		_, err = f.At("m2").Rollback(t.Context(), RollbackOptions{})
+		_, err = f.At("m2").Rollback(t.Context(), api.RollbackOptions{})
 		RefusedFor(t, err, "Committed")
-		if err := f.At("m2").Commit(t.Context(), CommitOptions{}); err != nil {
+		if err := f.At("m2").Commit(t.Context(), api.CommitOptions{}); err != nil {
 			t.Errorf("again, after it was removed: %v", err)
 		}
 		// The next upgrade can be rolled back again.
@@ -105,32 +106,32 @@ func TestClusterCommit(t *testing.T) {
 func TestClusterCommitRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NothingToCommit")
+		RefusedFor(t, f.At("m1").Commit(t.Context(), api.CommitOptions{}), "NothingToCommit")
 		Stage(t, f.At("m1"), "1.1.0")
-		RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished")
+		RefusedFor(t, f.At("m1").Commit(t.Context(), api.CommitOptions{}), "NotFinished")
 		if _, err := f.At("m1").Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished")
+		RefusedFor(t, f.At("m1").Commit(t.Context(), api.CommitOptions{}), "NotFinished")
 		f.Ends()
 		// A member has joined since, with the old binary.
 		f.Sim.Add(cluster.Member{ID: "m4", Addr: "http://m4", Voter: true})
 		f.Add("m4")
 		time.Sleep(time.Minute)
-		if no := RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished"); no.Member != "m4" {
+		if no := RefusedFor(t, f.At("m1").Commit(t.Context(), api.CommitOptions{}), "NotFinished"); no.Member != "m4" {
 			t.Errorf("%+v", no)
 		}
 		f.Sim.Remove("m4")
 		// If the run was removed from the record, all members must respond.
-		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		f.Sim.SetHealthy("m3", false)
-		if no := RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished"); no.Member != "m3" {
+		if no := RefusedFor(t, f.At("m1").Commit(t.Context(), api.CommitOptions{}), "NotFinished"); no.Member != "m3" {
 			t.Errorf("%+v", no)
 		}
 		f.Sim.SetHealthy("m3", true)
-		if err := f.At("m2").Commit(t.Context(), CommitOptions{}); err != nil {
+		if err := f.At("m2").Commit(t.Context(), api.CommitOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -164,7 +165,7 @@ func TestCommitKilledAnywhere(t *testing.T) {
 				f.At("m1").Kill(ErrKilled) // the next process has those hooks
 				f.Rest()
 				p := f.At("m1")
-				if err := p.Commit(t.Context(), CommitOptions{}); err != nil {
+				if err := p.Commit(t.Context(), api.CommitOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)

@@ -10,8 +10,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -57,7 +59,7 @@ func TestClusterStatus(t *testing.T) {
 		if got := states(s); s.Status != "none" || got != "m1 1.0.0 pending, m2 1.0.0 pending, m3 1.0.0 pending" || s.Versions["1.0.0"] != 3 || len(s.Versions) != 1 {
 			t.Errorf("at first: %s, %s, %v", s.Status, got, s.Versions)
 		}
-		if data, _, _ := f.Record.Load(t.Context(), tracking.KeyMember+"m2"); data != nil {
+		if data, _, _ := f.Record.Load(t.Context(), runstate.KeyMember+"m2"); data != nil {
 			t.Errorf("something was written: %s", data)
 		}
 		looked := false
@@ -67,7 +69,7 @@ func TestClusterStatus(t *testing.T) {
 			if got := states(s); got != "m1 1.0.0 pending, m2 1.1.0 done, m3 1.0.0 prepared" {
 				t.Error(got)
 			}
-			if p := s.Progress; p != (Progress{Done: 1, Total: 3}) {
+			if p := s.Progress; p != (api.Progress{Done: 1, Total: 3}) {
 				t.Errorf("%+v", p)
 			}
 			if got := deref(s.Members[0].Reason) + " " + deref(s.Members[1].Previous); got != "LeaderGoesLast 1.0.0" {
@@ -96,7 +98,7 @@ func TestClusterStatus(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // the last member has restarted and reported
 		s = same(f)
-		if got := states(s); s.Status != "finished" || got != "m1 1.1.0 done, m2 1.1.0 done, m3 1.1.0 done" || s.Progress != (Progress{Done: 3, Total: 3}) {
+		if got := states(s); s.Status != "finished" || got != "m1 1.1.0 done, m2 1.1.0 done, m3 1.1.0 done" || s.Progress != (api.Progress{Done: 3, Total: 3}) {
 			t.Errorf("at last: %s, %s, %+v", s.Status, got, s.Progress)
 		}
 		for _, m := range s.Members {
@@ -111,7 +113,7 @@ func TestClusterStatus(t *testing.T) {
 func TestClusterPlanBeforeStaging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		plan, err := f.At("m3").Plan(f.Ctx, CheckOptions{Head: headIn(t, Packed(t, "1.1.0"))})
+		plan, err := f.At("m3").Plan(f.Ctx, api.CheckOptions{Head: headIn(t, Packed(t, "1.1.0"))})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -137,13 +139,13 @@ func TestRetryRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		for _, c := range []struct {
-			run    tracking.Run
+			run    runstate.Run
 			reason string
 		}{
-			{tracking.Run{ID: "R2", Status: tracking.Finished, RetryOf: "R1"}, ""},
-			{tracking.Run{ID: "R2", Status: tracking.Finished}, "NotFailed"},
+			{runstate.Run{ID: "R2", Status: tracking.Finished, RetryOf: "R1"}, ""},
+			{runstate.Run{ID: "R2", Status: tracking.Finished}, "NotFailed"},
 		} {
-			_, rev, err := m.Record.Load(t.Context(), tracking.KeyRun)
+			_, rev, err := m.Record.Load(t.Context(), runstate.KeyRun)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -151,12 +153,12 @@ func TestRetryRepeated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := m.Record.Swap(t.Context(), tracking.KeyRun, rev, data); err != nil {
+			if _, err := m.Record.Swap(t.Context(), runstate.KeyRun, rev, data); err != nil {
 				t.Fatal(err)
 			}
 			p := m.Boot()
 			synctest.Wait()
-			id, err := p.Retry(t.Context(), RetryOptions{})
+			id, err := p.Retry(t.Context(), api.RetryOptions{})
 			var no *Refusal
 			if errors.As(err, &no); c.reason == "" && (err != nil || id != "R2") || c.reason != "" && (no == nil || no.Reason != c.reason) {
 				t.Errorf("%s, retry of %q: %s, %v", c.run.Status, c.run.RetryOf, id, err)
@@ -171,7 +173,7 @@ func TestClusterPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Rejoining), func() {
-			if err := f.At("m3").Pause(f.Ctx, PauseOptions{By: "jane"}); err != nil {
+			if err := f.At("m3").Pause(f.Ctx, api.PauseOptions{By: "jane"}); err != nil {
 				t.Error(err)
 			}
 		})
@@ -184,7 +186,7 @@ func TestClusterPause(t *testing.T) {
 		if s.Paused == nil || s.Paused.By != "jane" || time.Since(s.Paused.Since) < 4*time.Minute || !slices.Equal(s.Actions, []string{"resume", "unstage"}) {
 			t.Errorf("%+v, %v", s.Paused, s.Actions)
 		}
-		if err := f.At("m2").Resume(f.Ctx, PauseOptions{By: "joe"}); err != nil {
+		if err := f.At("m2").Resume(f.Ctx, api.PauseOptions{By: "joe"}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished {

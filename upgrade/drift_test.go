@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -51,15 +51,15 @@ func TestDrift(t *testing.T) {
 			startsAs(f, "m1", "1.0.0")
 			drifts(f, "restored", want)
 			startsAs(f, "m1", "1.1.0")
-			f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{}))
+			f.Must(f.At("m1").Commit(f.Ctx, api.CommitOptions{}))
 			drifts(f, "committed", "")
 			startsAs(f, "m1", "1.0.0")
 			drifts(f, "restored after the commit", want)
-			f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+			f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{}))
 			drifts(f, "removed", want)
 			Stage(t, f.At("m1"), "1.2.0")
 			drifts(f, "staged", want)
-			f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+			f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{}))
 			drifts(f, "unstaged", want)
 			f.Install("1.1.0")
 			drifts(f, "mended", "")
@@ -74,7 +74,7 @@ func TestNoDriftAfterHalfARun(t *testing.T) {
 		f := failed12(t)
 		f.Rest()
 		drifts(f, "failed", "")
-		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+		f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{}))
 		drifts(f, "removed", "")
 		startsAs(f, "m2", "1.1.0")
 		drifts(f, "taken back by hand", "m2 1.1.0 for 1.2.0")

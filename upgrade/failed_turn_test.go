@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -17,7 +18,7 @@ func TestFailedTurnEndsWithoutTheRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		var p *Proc
-		m.Seen = func(r tracking.Run) {
+		m.Seen = func(r runstate.Run) {
 			if own := r.Turn("m1"); own != nil && own.State == tracking.TurnFailed {
 				p.Kill(ErrKilled) // before the run is ended
 			}

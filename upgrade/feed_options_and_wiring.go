@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/autoupdate"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // FeedOptions are the advanced settings for automatic updates from the release feed at [Config.Feed].
@@ -138,6 +139,6 @@ func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower
 func (o internalOperations) PeerEndBake(context.Context) error { return o.bake.End() }
 
 // PeerFeed returns this member's copy of the signed feed, for another member. If fresh is true, it polls the feed first.
-func (o internalOperations) PeerFeed(ctx context.Context, fresh bool) (api.SignedFeed, error) {
+func (o internalOperations) PeerFeed(ctx context.Context, fresh bool) (peerapi.SignedFeed, error) {
 	return o.feed.Signed(ctx, fresh)
 }

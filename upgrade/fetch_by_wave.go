@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -12,7 +13,7 @@ import (
 // stageFully makes all members download the staged release now, although it was staged for each to download it shortly
 // before its turn (FetchByWave). It returns the run to the staging state, unless that has started or was replaced.
 func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
-	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	return o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		notStarted := v.Run.Status == tracking.Staging || v.Run.Status == tracking.Staged
 		if v.Run.ID != run || !notStarted {
 			return nil, nil
@@ -21,14 +22,14 @@ func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
 		r := v.Draft()
 		r.Status = tracking.Staging
 		r.Staged = time.Time{}
-		r.Fetch = tracking.Fetch{}
+		r.Fetch = runstate.Fetch{}
 		return &r, nil
 	})
 }
 
 // fetchesByWave reports whether members would fetch and check the release wave by wave, rather than all before the
 // start. The release is opt.Head, or else the staged one.
-func fetchesByWave(v *decide.View, opt CheckOptions) bool {
+func fetchesByWave(v *decide.View, opt api.CheckOptions) bool {
 	if opt.Head == nil {
 		return v.FetchesByWave()
 	}
@@ -36,7 +37,7 @@ func fetchesByWave(v *decide.View, opt CheckOptions) bool {
 }
 
 // fetchNote returns the sentence in a plan that explains the effect of Rollout.FetchByWave for the release of opt.
-func fetchNote(v *decide.View, opt CheckOptions) string {
+func fetchNote(v *decide.View, opt api.CheckOptions) string {
 	if fetchesByWave(v, opt) {
 		return "members fetch and check the release in the order of their waves; if it calls NoWayBack, " +
 			"first stage it without --fetch-by-wave, or members are out of service until their download ends"
@@ -49,7 +50,7 @@ func fetchNote(v *decide.View, opt CheckOptions) string {
 
 // noteCheckedByWave retitles the check that all members have checked their own machines, for an upgrade in which they
 // download the release batch by batch, and so have not run their checks yet.
-func noteCheckedByWave(checks []Check) {
+func noteCheckedByWave(checks []api.Check) {
 	for i := range checks {
 		if checks[i].ID == api.CheckOwn {
 			checks[i].Title = "The other members run their checks during the upgrade, in the order of their waves."

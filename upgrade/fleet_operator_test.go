@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -26,7 +27,7 @@ func TestClusterCancel(t *testing.T) {
 					f := NewCluster(t, "m1", "m2", "m3")
 					removed := make(chan error, 1)
 					f.Once(InState(member, state), func() {
-						go func() { removed <- f.At("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
+						go func() { removed <- f.At("m3").Unstage(t.Context(), api.UnstageOptions{By: "jane"}) }()
 						synctest.Wait() // it is on record
 					})
 					f.Start("m3", StartOptions{})
@@ -76,15 +77,15 @@ func TestClusterFailsAndRetries(t *testing.T) {
 			t.Errorf("%s went away", got)
 		}
 		fixed.Store(true)
-		if _, err := f.At("m2").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m2"}}); err == nil ||
+		if _, err := f.At("m2").Retry(t.Context(), api.RetryOptions{By: "jane", Forget: []string{"m2"}}); err == nil ||
 			!strings.Contains(err.Error(), "NotGone") {
 			t.Errorf("forgetting a member that answers: %v", err)
 		}
-		if _, err := f.At("m3").Retry(t.Context(), RetryOptions{By: "jane"}); err == nil ||
+		if _, err := f.At("m3").Retry(t.Context(), api.RetryOptions{By: "jane"}); err == nil ||
 			!strings.Contains(err.Error(), "failed-before") {
 			t.Errorf("the program that was put back here is tried again: %v", err)
 		}
-		id, err := f.At("m2").Retry(t.Context(), RetryOptions{By: "jane", Skip: []string{"failed-before"}})
+		id, err := f.At("m2").Retry(t.Context(), api.RetryOptions{By: "jane", Skip: []string{"failed-before"}})
 		if err != nil || id == r.ID {
 			t.Fatalf("Retry = %q, %v", id, err)
 		}

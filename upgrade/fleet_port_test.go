@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -61,7 +62,7 @@ func TestClusterUndrainsWithoutPermission(t *testing.T) {
 		closed, longest := onePort(f)
 		leader := cluster.MemberID(f.Leader())
 		silent := make(chan struct{})
-		f.Once(func(r tracking.Run) bool {
+		f.Once(func(r runstate.Run) bool {
 			return len(r.Turns) > 0 && r.Turns[0].State == tracking.Prepared && r.Turns[0].Asked != ""
 		}, func() { f.Sim.Lead(""); close(silent) })
 		f.Start(f.Leader(), StartOptions{})

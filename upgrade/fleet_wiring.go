@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // validateFleet returns an error if the fleet settings are invalid, or are used without Config.Fleet.
@@ -132,7 +133,7 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 		Observe:    o.observeOwn,
 		ObserveAll: o.observe,
 		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },
-		Report: func(ctx context.Context) PeerReport {
+		Report: func(ctx context.Context) peerapi.Report {
 			r, _ := o.machineReport(ctx) // the loop gets the same error
 			return r
 		},

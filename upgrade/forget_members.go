@@ -6,13 +6,15 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // exclude makes the run in progress continue without the members in opt.Forget. If one of them is in its turn, the run
 // fails instead. Repeating the call succeeds.
-func (o *Orchestrator) exclude(ctx context.Context, callerView decide.View, opt RetryOptions) error {
+func (o *Orchestrator) exclude(ctx context.Context, callerView decide.View, opt api.RetryOptions) error {
 	// The first attempt uses the caller's view, and later ones read the record again.
 	firstAttempt := true
 	observe := func(ctx context.Context) (decide.View, error) {
@@ -23,14 +25,14 @@ func (o *Orchestrator) exclude(ctx context.Context, callerView decide.View, opt 
 		return o.observe(ctx)
 	}
 
-	return o.record.Request(ctx, observe, func(v decide.View) (*tracking.Run, error) {
+	return o.record.Request(ctx, observe, func(v decide.View) (*runstate.Run, error) {
 		return o.attemptExclude(ctx, v, opt)
 	})
 }
 
 // attemptExclude excludes the members in opt.Forget from the run in v. It returns the run to write, or nil if there is
 // nothing to write.
-func (o *Orchestrator) attemptExclude(ctx context.Context, v decide.View, opt RetryOptions) (*tracking.Run, error) {
+func (o *Orchestrator) attemptExclude(ctx context.Context, v decide.View, opt api.RetryOptions) (*runstate.Run, error) {
 	if v.Run.Status != tracking.Working {
 		return nil, &Refusal{Kind: Conflict, Reason: reasons.NotWorking,
 			Message: fmt.Sprintf("run %s is now %s", v.Run.ID, v.Run.Status), Remedy: "look at its status"}

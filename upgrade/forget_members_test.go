@@ -7,9 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -22,7 +24,7 @@ func waitingForDeadMember(t *testing.T) *Cluster {
 	f := NewClusterWith(t, shortTimeout, "m1", "m2", "m3", "m4", "m5")
 	f.Once(InState("m2", tracking.Accepted), func() { f.Sim.SetHealthy("m5", false) })
 	f.Start("m1", StartOptions{})
-	if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Gate == "A" }); err != nil {
+	if err := f.At("m1").Until(f.Ctx, func(r runstate.Run) bool { return r.Waiting != nil && r.Waiting.Gate == "A" }); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -41,11 +43,11 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 			t.Errorf("waits %+v, for %v", w, left)
 		}
 		// Time does not count while the run is paused.
-		if err := f.At("m1").Pause(t.Context(), PauseOptions{}); err != nil {
+		if err := f.At("m1").Pause(t.Context(), api.PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(4 * time.Minute)
-		if err := f.At("m1").Resume(t.Context(), PauseOptions{}); err != nil {
+		if err := f.At("m1").Resume(t.Context(), api.PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
@@ -64,10 +66,10 @@ func TestClusterExcludesDeadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := waitingForDeadMember(t)
 		before := f.Machines["m1"].Run().ID
-		_, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m4"}})
+		_, err := f.At("m1").Retry(t.Context(), api.RetryOptions{By: "jane", Forget: []string{"m4"}})
 		WantRefusal(t, err, Conflict, "NotGone")
 		for range 2 { // a reply may be lost
-			if id, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil || id != before {
+			if id, err := f.At("m1").Retry(t.Context(), api.RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil || id != before {
 				t.Fatalf("Retry = %q, %v", id, err)
 			}
 		}
@@ -88,12 +90,12 @@ func TestClusterExcludesMemberWithGrant(t *testing.T) {
 			f.At("m5").Kill(ErrKilled)
 		})
 		f.Start("m1", StartOptions{})
-		if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Member == "m5" }); err != nil {
+		if err := f.At("m1").Until(f.Ctx, func(r runstate.Run) bool { return r.Waiting != nil && r.Waiting.Member == "m5" }); err != nil {
 			t.Fatal(err)
 		}
 		f.SetDowntime(time.Second)
 		f.TranscriptHas("member.revoked", "does not answer")
-		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil {
+		if _, err := f.At("m1").Retry(t.Context(), api.RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, "without m5") {
@@ -113,21 +115,21 @@ func TestClusterExcludesMemberInItsTurn(t *testing.T) {
 				f.At("m3").Kill(ErrKilled)
 			})
 			f.Start("m1", StartOptions{})
-			if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool {
+			if err := f.At("m1").Until(f.Ctx, func(r runstate.Run) bool {
 				return r.Waiting != nil && r.Waiting.Member == "m3"
 			}); err != nil {
 				t.Fatal(err)
 			}
 			f.SetDowntime(time.Second)
 			began := time.Now()
-			if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
+			if _, err := f.At("m1").Retry(t.Context(), api.RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
 				t.Fatal(err)
 			}
 			r := f.Ends()
 			if r.Status != tracking.Failed || r.FailedMember != "m3" || !strings.Contains(r.FinalState, "when it was excluded") || time.Since(began) > time.Minute {
 				t.Errorf("ended %s after %v: %s", r.Status, time.Since(began), r.FinalState)
 			}
-			if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
+			if _, err := f.At("m1").Retry(t.Context(), api.RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
 				t.Fatal(err)
 			}
 			if r := f.Ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, "without m3") {
@@ -149,7 +151,7 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 		f.Start("m1", StartOptions{})
 		waits := func(reason string) tracking.Waiting {
 			t.Helper()
-			if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool {
+			if err := f.At("m1").Until(f.Ctx, func(r runstate.Run) bool {
 				return r.Waiting != nil && r.Waiting.Reason == reason
 			}); err != nil {
 				t.Fatal(err)
@@ -158,13 +160,13 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 		}
 		waits("MemberUnhealthy")
 		f.SetDowntime(time.Second)
-		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m3"}}); err != nil {
+		if _, err := f.At("m1").Retry(t.Context(), api.RetryOptions{Forget: []string{"m3"}}); err != nil {
 			t.Fatal(err)
 		}
 		if w := waits("QuorumAtRisk"); !strings.Contains(w.Do, "retry --forget m3 --allow-outage") {
 			t.Errorf("it says: %s", w.Do)
 		}
-		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m3"}, AllowOutage: true}); err != nil {
+		if _, err := f.At("m1").Retry(t.Context(), api.RetryOptions{Forget: []string{"m3"}, AllowOutage: true}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.0.0" {
@@ -182,7 +184,7 @@ func TestRollbackIncludesReturnedMember(t *testing.T) {
 		f.At("m3").Kill(ErrKilled)
 		time.Sleep(10 * time.Second)
 		f.SetDowntime(time.Second)
-		first, err := f.At("m1").Rollback(t.Context(), RollbackOptions{Forget: []string{"m3"}, AllowOutage: true})
+		first, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{Forget: []string{"m3"}, AllowOutage: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -190,14 +192,14 @@ func TestRollbackIncludesReturnedMember(t *testing.T) {
 			t.Fatalf("ended %s, %s: %s", r.Status, f.Versions(), r.FinalState)
 		}
 		time.Sleep(6 * time.Minute) // it is back
-		second, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		second, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{})
 		if err != nil || second == first {
 			t.Fatalf("again: %s after %s, %v", second, first, err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
 			t.Errorf("ended %s, %s: %s", r.Status, f.Versions(), r.FinalState)
 		}
-		if again, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); again != second || err != nil {
+		if again, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{}); again != second || err != nil {
 			t.Errorf("nothing is left to do, but: %s, %v", again, err)
 		}
 	})
@@ -207,21 +209,21 @@ func TestRollbackIncludesReturnedMember(t *testing.T) {
 func TestCheckCountsFormerlyExcludedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := waitingForDeadMember(t)
-		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m5"}}); err != nil {
+		if _, err := f.At("m1").Retry(t.Context(), api.RetryOptions{Forget: []string{"m5"}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Status == tracking.None }); err != nil {
+		if err := f.At("m1").Until(f.Ctx, func(r runstate.Run) bool { return r.Status == tracking.None }); err != nil {
 			t.Fatal(err)
 		}
-		c, err := f.At("m1").Check(t.Context(), CheckOptions{})
+		c, err := f.At("m1").Check(t.Context(), api.CheckOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		i := slices.IndexFunc(c.Checks, func(k Check) bool { return k.ID == "members-healthy" })
-		if i < 0 || c.Checks[i].Result != Fail || c.Ready {
+		i := slices.IndexFunc(c.Checks, func(k api.Check) bool { return k.ID == "members-healthy" })
+		if i < 0 || c.Checks[i].Result != api.Fail || c.Ready {
 			t.Errorf("ready: %v; %+v", c.Ready, c.Checks)
 		}
 	})

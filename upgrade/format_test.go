@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -38,19 +39,19 @@ func formatFile(t *testing.T, name string) string {
 func TestFormat(t *testing.T) {
 	t.Run("journal", func(t *testing.T) { checkFormat(t, encodeJSON[journal.Journal], decodeJSON[journal.Journal]) })
 	t.Run("list", func(t *testing.T) { checkFormat(t, encodeJSON[swap.List], decodeJSON[swap.List]) })
-	t.Run("run", func(t *testing.T) { checkFormat(t, tracking.Run.Encode, decodeWholeRun) })
-	t.Run("plan", func(t *testing.T) { checkFormat(t, tracking.Plan.Encode, tracking.DecodePlan) })
-	t.Run("member", func(t *testing.T) { checkFormat(t, tracking.Report.Encode, tracking.DecodeReport) })
+	t.Run("run", func(t *testing.T) { checkFormat(t, runstate.Run.Encode, decodeWholeRun) })
+	t.Run("plan", func(t *testing.T) { checkFormat(t, runstate.Plan.Encode, runstate.DecodePlan) })
+	t.Run("member", func(t *testing.T) { checkFormat(t, runstate.Report.Encode, runstate.DecodeReport) })
 }
 
 // decodeWholeRun is DecodeRun with the parts that it drops, because in the golden file they name another run.
-func decodeWholeRun(data []byte) (tracking.Run, error) {
-	stored, err := decodeJSON[tracking.Run](data)
+func decodeWholeRun(data []byte) (runstate.Run, error) {
+	stored, err := decodeJSON[runstate.Run](data)
 	if err != nil {
 		return stored, err
 	}
 
-	run, err := tracking.DecodeRun(data)
+	run, err := runstate.DecodeRun(data)
 	run.Data = stored.Data
 	run.Wave = stored.Wave
 	run.Fetch = stored.Fetch
@@ -146,7 +147,7 @@ func TestFormatJournalFile(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := BootAt(path, Identity{Version: "NewVersion"}, Process{})
+			s, err := wrapStarted(guard.BootAt(path, guard.Identity{Version: "NewVersion"}, guard.Process{}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -253,5 +254,5 @@ func releaseOf(t *testing.T, names ...string) archive.Verified {
 }
 
 func TestFormatOfHistory(t *testing.T) {
-	t.Run("history", func(t *testing.T) { checkFormat(t, tracking.History.Encode, tracking.DecodeHistory) })
+	t.Run("history", func(t *testing.T) { checkFormat(t, runstate.History.Encode, runstate.DecodeHistory) })
 }

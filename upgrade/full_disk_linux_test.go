@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -206,7 +207,7 @@ func TestReadOnlyFromTheSwapOn(t *testing.T) {
 		}
 		m.Damaged = true // this start keeps running
 		q := m.Boot()
-		if err := q.Until(t.Context(), func(r tracking.Run) bool {
+		if err := q.Until(t.Context(), func(r runstate.Run) bool {
 			return r.Waiting != nil && r.Waiting.Reason == "JournalNotWritable"
 		}); err != nil {
 			t.Errorf("nobody is told: %v\n%s", err, m.Transcript())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -18,7 +19,7 @@ func TestRollbackPastAReleaseThatStopped(t *testing.T) {
 		f.UpgradePartly("1.1.0")
 		f.MustUpgrade("1.2.0")
 		f.MustRollBackTo("1.0.0")
-		if err := f.At("m2").Commit(t.Context(), CommitOptions{}); err != nil {
+		if err := f.At("m2").Commit(t.Context(), api.CommitOptions{}); err != nil {
 			t.Error(err)
 		}
 		synctest.Wait()
@@ -44,7 +45,7 @@ func TestRollbackAfterReleasesThatFailed(t *testing.T) {
 		f.Unstage()
 		f.MustRollBackTo("1.0.0")
 		f.Unstage()
-		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		_, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{})
 		RefusedFor(t, err, "NoPrevious") // 1.1.0 is kept, but was rolled back
 	})
 }
@@ -53,7 +54,7 @@ func TestRollbackAfterReleasesThatFailed(t *testing.T) {
 func TestRollbackSkipsRejectedRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
-		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		_, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{})
 		f.Must(err)
 		time.Sleep(5 * time.Second)
 		f.Unstage()

@@ -42,7 +42,7 @@ func committedWith(t *testing.T, member string, hook func(context.Context) error
 	f := Upgraded(t, ids...)
 	f.Sim.Lead("m1")
 	f.At(member).Reconfigure(func(c *Config) { c.Committed = hook })
-	f.Must(f.At("m1").Commit(t.Context(), CommitOptions{}))
+	f.Must(f.At("m1").Commit(t.Context(), api.CommitOptions{}))
 	time.Sleep(time.Minute)
 	f.Out = nil
 	return f
@@ -75,7 +75,7 @@ func wantRestarted(f *Cluster, want string) {
 func drainWithin20Seconds(p *Proc) (err error) {
 	for range 20 {
 		time.Sleep(time.Second)
-		err = p.Drain(p.Ctx, DrainOptions{})
+		err = p.Drain(p.Ctx, api.DrainOptions{})
 		if err == nil {
 			break
 		}
@@ -155,7 +155,7 @@ func TestUpgradeThatWaitsForTheCommittedHookCanBeCancelled(t *testing.T) {
 		f.Must(err)
 		time.Sleep(time.Minute)
 
-		f.Must(f.At("m1").Unstage(t.Context(), UnstageOptions{}))
+		f.Must(f.At("m1").Unstage(t.Context(), api.UnstageOptions{}))
 
 		f.Rest()
 		if s := statusAt(t, f.At("m1")); s.Status == string(tracking.Working) {
@@ -170,7 +170,7 @@ func TestRestartWaitsForTheCommittedHook(t *testing.T) {
 		hook := newStuckHook(t)
 		f := committedWith(t, "m2", hook.call, "m1", "m2", "m3")
 
-		_, err := f.At("m1").Restart(t.Context(), RestartOptions{Members: []string{"m2"}})
+		_, err := f.At("m1").Restart(t.Context(), api.RestartOptions{Members: []string{"m2"}})
 		f.Must(err)
 		time.Sleep(10 * time.Minute)
 		wantCommitWait(t, statusAt(t, f.At("m3")).RollingRestart.Waiting, "m2")
@@ -207,7 +207,7 @@ func TestCatchUpWaitsForTheCommittedHook(t *testing.T) {
 			}
 		}, "a", "b", "c")
 		f.Upgrade("a", "1.1.0")
-		if err := f.At("a").Commit(f.Ctx, CommitOptions{}); err != nil {
+		if err := f.At("a").Commit(f.Ctx, api.CommitOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		f.Rest(time.Minute)
@@ -238,7 +238,7 @@ func TestFailingCommittedHookAllowsARestart(t *testing.T) {
 		}
 		f := committedWith(t, "m2", failsSlowly, "m1", "m2", "m3")
 
-		_, err := f.At("m1").Restart(t.Context(), RestartOptions{Members: []string{"m2"}})
+		_, err := f.At("m1").Restart(t.Context(), api.RestartOptions{Members: []string{"m2"}})
 		f.Must(err)
 
 		time.Sleep(time.Minute)
@@ -263,7 +263,7 @@ func TestCommittedHookIsNotRetriedOnADrainedMember(t *testing.T) {
 			t.Errorf("the hook was called %d times after the drain, want 0", n)
 		}
 
-		f.Must(f.At("m2").Unstage(t.Context(), UnstageOptions{}))
+		f.Must(f.At("m2").Unstage(t.Context(), api.UnstageOptions{}))
 		time.Sleep(time.Minute)
 		if calls.Load() == before {
 			t.Error("the hook was not called again after the drain was cancelled")
@@ -331,12 +331,12 @@ func TestAbandonedHookIsNotCalledAgain(t *testing.T) {
 			install: func(c *Config, h *stuckHook) {
 				c.Readable = func(ctx context.Context, _ string) error { return h.call(ctx) }
 			},
-			provoke: func(f *Cluster) { _, _ = f.At("m1").Rollback(f.T.Context(), RollbackOptions{}) },
+			provoke: func(f *Cluster) { _, _ = f.At("m1").Rollback(f.T.Context(), api.RollbackOptions{}) },
 		},
 		{
 			name:    "Startable",
 			install: func(c *Config, h *stuckHook) { c.Startable = h.call },
-			provoke: func(f *Cluster) { _, _ = f.At("m1").Restart(f.T.Context(), RestartOptions{}) },
+			provoke: func(f *Cluster) { _, _ = f.At("m1").Restart(f.T.Context(), api.RestartOptions{}) },
 		},
 	}
 	for _, test := range tests {

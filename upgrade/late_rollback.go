@@ -4,11 +4,12 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // dismissed reports whether bake only describes the local rollback in report, and an operator has dealt with that
 // rollback since, for example by unstaging the run. The alarm stays for as long as a member runs the failed release.
-func dismissed(v *decide.View, bake *api.StatusBake, report PeerReport) bool {
+func dismissed(v *decide.View, bake *api.StatusBake, report peerapi.Report) bool {
 	if bake == nil || bake.Alarm == "" || bake.Returned {
 		return false
 	}
@@ -19,7 +20,7 @@ func dismissed(v *decide.View, bake *api.StatusBake, report PeerReport) bool {
 
 	rolledBack := report.Setback.Version == bake.Version && report.Version != bake.Version
 	runReportsIt := run.Status == tracking.Working || run.Status == tracking.Failed
-	return rolledBack && !runReportsIt && decide.RolledBackLate(run, []PeerReport{report}) == ""
+	return rolledBack && !runReportsIt && decide.RolledBackLate(run, []peerapi.Report{report}) == ""
 }
 
 // ownDrift returns the version that this member should run if it runs another one, and otherwise "". A standalone
@@ -36,7 +37,7 @@ func (o *Orchestrator) ownDrift(v *decide.View) string {
 }
 
 // omitDismissedRollback removes the traces of a dismissed local rollback from member, whose polled report is report.
-func (o *Orchestrator) omitDismissedRollback(v *decide.View, member *StatusMember, report PeerReport) {
+func (o *Orchestrator) omitDismissedRollback(v *decide.View, member *StatusMember, report peerapi.Report) {
 	if member.ID == o.self {
 		report = o.ownSetback()
 		member.Expected = o.ownDrift(v)

@@ -10,10 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -110,7 +112,7 @@ func TestLocalRollbackOfAccepted(t *testing.T) {
 		"after a hotfix":           {since: func(m *Machine) { hotfixFails(m); m.RunToEnd() }},
 		"never ran after a hotfix": {since: hotfixFails, to: "1.0.0"},
 		"died in the next turn": {since: func(m *Machine) {
-			m.Seen = func(r tracking.Run) {
+			m.Seen = func(r runstate.Run) {
 				if turn := r.Turn("m1"); turn != nil && turn.State == tracking.Prepared {
 					m.Crash = int(m.Ops.Load()) + 1
 				}
@@ -134,7 +136,7 @@ func TestLocalRollbackOfAccepted(t *testing.T) {
 			beginsUpgrade(m, "1.3.0")
 			endsWith(m, "1.3.0")
 			whileServing(m, func(p *Proc) {
-				if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
+				if _, err := p.Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				<-p.Ended
@@ -187,7 +189,7 @@ func TestLocalRollbackRefused(t *testing.T) {
 			whileServing(m, func(p *Proc) { _ = p.Guard.NoWayBack(m.T.Context()) })
 		}},
 		"committed": {want: putback.Committed, since: func(m *Machine) {
-			whileServing(m, func(p *Proc) { _ = p.Commit(m.T.Context(), CommitOptions{}); time.Sleep(time.Minute) })
+			whileServing(m, func(p *Proc) { _ = p.Commit(m.T.Context(), api.CommitOptions{}); time.Sleep(time.Minute) })
 		}},
 		"kept file changed":  {want: putback.NoPrevious, since: func(m *Machine) { m.ReplaceFile(".kvd.previous", Script("1.3.0")) }},
 		"kept file gone":     {want: putback.NoPrevious, since: func(m *Machine) { m.ReplaceFile(".kvd.previous", "") }},
@@ -225,7 +227,7 @@ func TestLocalRollbackInCluster(t *testing.T) {
 			t.Fatal(got)
 		}
 		f.SetDowntime(time.Second)
-		if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
@@ -275,7 +277,7 @@ func TestLocalRollbackDuringRun(t *testing.T) {
 		putBackByOperator(m, "")
 		f.SetDowntime(time.Second)
 		time.Sleep(10 * time.Minute)
-		_ = f.At("m1").Resume(t.Context(), PauseOptions{}) // refused if the run has ended
+		_ = f.At("m1").Resume(t.Context(), api.PauseOptions{}) // refused if the run has ended
 		if r := f.Ends(); r.Status != tracking.Failed || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
 			t.Errorf("%s: %s\n%s", r.Status, f.Versions(), m.Transcript())
 		}

@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
@@ -21,7 +23,11 @@ type Snapshot struct {
 
 	// Run is the current upgrade or rollback, or what the record retains of the last one. It is zero until the record
 	// is first read. A member that has nothing to do in a run may see its progress late.
-	Run tracking.Run
+	Run SnapshotRun
+
+	// HaltedAt is the time since which a fleet has halted upgrades, because its database has lost commits. Otherwise it
+	// is zero.
+	HaltedAt time.Time
 
 	// Failing is the time since which this member has been unable to read the record, so that Run is stale. It is zero
 	// while the record is readable.
@@ -48,7 +54,7 @@ type Snapshot struct {
 	// RolledBack is as in [Status], but of the rollbacks of single members it shows only that of this one.
 	RolledBack string
 	// Last is the result of this member's last upgrade or rollback, or nil if it has had none.
-	Last *tracking.LastWord
+	Last *SnapshotTurn
 
 	// Analysis compares this member's traffic before and after its last upgrade (canary analysis). It is nil if there
 	// is no comparison.
@@ -62,24 +68,33 @@ type Snapshot struct {
 	// Feed is the state of automatic updates, at most a few minutes old. It is nil if no feed is configured, and right
 	// after startup.
 	Feed *api.StatusFeed
+}
 
+// A cachedState is what the loop keeps for later calls of Snapshot.
+type cachedState struct {
+	Snapshot // without the fields that Snapshot computes at each call
+
+	run               runstate.Run
 	rollbackDismissed bool // Bake only describes a local rollback that an operator has dealt with
 }
 
 // Snapshot returns this member's cached view of the upgrade state. It queries no other member, never blocks, and may be
 // called at any time. Do not modify the values that the result points to, because they are shared.
 func (o *Orchestrator) Snapshot() Snapshot {
-	s := *o.snapshot.Load()
+	cached := o.snapshot.Load()
+	s := cached.Snapshot
+	s.Run = snapshotOfRun(&cached.run)
+	s.HaltedAt = cached.run.Fleet.HaltedAt
 	s.Bake = o.bake.Status()
 	s.Feed = o.feed.Snapshot()
 	s.Analysis = o.canary.Result()
-	s.RolledBack = decide.RolledBackLate(&s.Run, []PeerReport{o.ownSetback()})
-	if s.rollbackDismissed {
+	s.RolledBack = decide.RolledBackLate(&cached.run, []peerapi.Report{o.ownSetback()})
+	if cached.rollbackDismissed {
 		s.Bake = nil
 	}
 
 	localReport := o.ownAlarms()
-	s.Alarms = append(decide.RunAlarms(&s.Run), situation.MemberAlarms(&localReport)...)
+	s.Alarms = append(decide.RunAlarms(&cached.run), situation.MemberAlarms(&localReport)...)
 
 	// NotServing and MinAvailable are defined only for a fleet. A drain takes precedence over any other reason.
 	if o.fleet != nil {
@@ -97,24 +112,26 @@ func (o *Orchestrator) Snapshot() Snapshot {
 }
 
 // lastRun returns the run as the loop has last read it.
-func (o *Orchestrator) lastRun() tracking.Run { return o.snapshot.Load().Run }
+func (o *Orchestrator) lastRun() runstate.Run { return o.snapshot.Load().run }
 
 // localSnapshot returns the fields of a Snapshot that do not depend on the shared record.
-func (o *Orchestrator) localSnapshot() *Snapshot {
-	return &Snapshot{
+func (o *Orchestrator) localSnapshot() *cachedState {
+	return &cachedState{Snapshot: Snapshot{
 		Product:  o.started.Identity.Product,
 		Version:  o.started.Identity.Version,
 		PutBack:  o.started.RollbackDeadline(),
 		Previous: o.binaries.PreviousVersion(),
 		Rejected: len(o.started.Journal.Now().Failed),
-	}
+	}}
 }
 
 // updateSnapshot caches the state in v for later calls of Snapshot.
 func (o *Orchestrator) updateSnapshot(v *decide.View) {
 	s := o.localSnapshot()
-	s.Run = v.Run
-	s.Last = v.Reports[o.self].Last
+	s.run = v.Run
+	if last := v.Reports[o.self].Last; last != nil {
+		s.Last = &SnapshotTurn{Run: last.Run, State: last.State, Took: last.Took, Away: last.Away}
+	}
 	s.Expected = o.ownDrift(v)
 
 	// Between runs, the loop does not know whether other members still run the failed release.
@@ -142,7 +159,7 @@ func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
 	// Keep what the last successful read has shown, and the time of the first failure since.
 	previous := o.snapshot.Load()
 	s := o.localSnapshot()
-	s.Run = previous.Run
+	s.run = previous.run
 	s.Last = previous.Last
 	s.Expected = previous.Expected
 	s.rollbackDismissed = previous.rollbackDismissed

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -91,7 +92,7 @@ func TestStillStartingExtendsRollbackDeadline(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		rev := func() tracking.Revision {
-			_, rev, err := f.Record.Load(t.Context(), tracking.MemberKey("m2"))
+			_, rev, err := f.Record.Load(t.Context(), runstate.MemberKey("m2"))
 			if err != nil {
 				t.Fatal(err)
 			}

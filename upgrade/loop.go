@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -122,7 +123,7 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 
 	go o.old.Report(ctx, o.self, o.asOld, o.record, o.notices)
 	go o.notices.WatchDamage(ctx, func() []api.Alarm { return o.Snapshot().Alarms })
-	go o.notices.WatchLocal(ctx, func() (tracking.Run, *tracking.Waiting) {
+	go o.notices.WatchLocal(ctx, func() (runstate.Run, *tracking.Waiting) {
 		run := o.lastRun()
 		return run, localWait(o.life, o.shortage.Load(), &run)
 	})

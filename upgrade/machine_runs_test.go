@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -97,7 +98,7 @@ func drive(m *Machine, p *Proc) {
 	for p.Ctx.Err() == nil {
 		switch m.Run().Status {
 		case tracking.None:
-			p.Stage(p.Ctx, strings.NewReader(string(Packed(m.T, "1.1.0"))), StageOptions{Size: -1})
+			p.Stage(p.Ctx, strings.NewReader(string(Packed(m.T, "1.1.0"))), api.StageOptions{Size: -1})
 		case tracking.Staged:
 			p.Start(p.Ctx, StartOptions{})
 		case tracking.Staging, tracking.Working:

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -27,11 +28,11 @@ func TestMemberIDs(t *testing.T) {
 			t.Errorf("went away in the order %s, want the leader last", got)
 		}
 		for _, id := range ids {
-			data, _, err := f.Record.Load(t.Context(), tracking.MemberKey(id))
+			data, _, err := f.Record.Load(t.Context(), runstate.MemberKey(id))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if r, err := tracking.DecodeReport(data); err != nil || r.Member != id || r.Version != "1.1.0" {
+			if r, err := runstate.DecodeReport(data); err != nil || r.Member != id || r.Version != "1.1.0" {
 				t.Errorf("the report of %s is that of %q, which runs %s: %v", id, r.Member, r.Version, err)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -16,8 +17,8 @@ import (
 
 // planNewRun returns the plan for run, with all options of request and their defaults. It also sets run.Fetch. It
 // refuses a plan that differs from the one that the operator has reviewed, or that exceeds MaxDown.
-func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release archive.Verified,
-	request *decide.Launch) (tracking.Plan, error) {
+func (o *Orchestrator) planNewRun(v *decide.View, run *runstate.Run, release archive.Verified,
+	request *decide.Launch) (runstate.Plan, error) {
 	// A retry defaults to the waves of the run that it repeats.
 	defaults := o.c.Rollout
 	if run.RetryOf != "" {
@@ -27,7 +28,7 @@ func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release arc
 	// An upgrade fetches its archive by wave if it was staged that way.
 	defaults.FetchByWave = v.FetchesByWave() && run.Kind != tracking.KindRollback
 	if defaults.FetchByWave {
-		run.Fetch = tracking.Fetch{Of: run.ID}
+		run.Fetch = runstate.Fetch{Of: run.ID}
 	}
 
 	plan := o.plan(v, release.Release(), rollout.Resolve(request.Rollout, defaults))
@@ -48,8 +49,8 @@ func (o *Orchestrator) planNewRun(v *decide.View, run *tracking.Run, release arc
 
 // markStarted puts run into the Working state, and records who has started it and how. probedVersion is the version
 // that this member's checks have found.
-func markStarted(v *decide.View, run *tracking.Run, request *decide.Launch, plan *tracking.Plan, probedVersion string) {
-	run.SetNote(tracking.RunNote{Of: run.ID, By: request.By, Note: noteForStart(run, request)})
+func markStarted(v *decide.View, run *runstate.Run, request *decide.Launch, plan *runstate.Plan, probedVersion string) {
+	run.SetNote(runstate.RunNote{Of: run.ID, By: request.By, Note: noteForStart(run, request)})
 
 	run.Status = tracking.Working
 	run.Started = v.Now
@@ -73,7 +74,7 @@ func markStarted(v *decide.View, run *tracking.Run, request *decide.Launch, plan
 
 // noteForStart returns the note of the request that starts run. The operator who staged the archive need not repeat the
 // reason.
-func noteForStart(run *tracking.Run, request *decide.Launch) tracking.Note {
+func noteForStart(run *runstate.Run, request *decide.Launch) tracking.Note {
 	note := request.Note
 	stagedNote := run.Note()
 	sameOperator := run.By == request.By && stagedNote.LocalUser == note.LocalUser
@@ -86,7 +87,7 @@ func noteForStart(run *tracking.Run, request *decide.Launch) tracking.Note {
 // newRun returns the initial value of the requested upgrade, retry or rollback, and the verified release to install. A
 // rollback has no release.
 func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
-	request decide.Launch) (tracking.Run, archive.Verified, error) {
+	request decide.Launch) (runstate.Run, archive.Verified, error) {
 	run := o.draftRequestedRun(v, request)
 
 	if run.Kind == tracking.KindRollback {
@@ -115,17 +116,17 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 
 // draftRequestedRun returns the run that request asks for, with its ID, kind and target: a retry of the failed run in
 // v, a new rollback, or the staged upgrade.
-func (o *Orchestrator) draftRequestedRun(v *decide.View, request decide.Launch) tracking.Run {
+func (o *Orchestrator) draftRequestedRun(v *decide.View, request decide.Launch) runstate.Run {
 	old := &v.Run
 
 	// Requesting a failed rollback again, with the same target, counts as a retry.
 	continuesRollback := request.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
 
-	var run tracking.Run
+	var run runstate.Run
 	switch {
 	case request.Retry || continuesRollback:
 		// Keep the target and the origin of the failed run.
-		run = tracking.Run{
+		run = runstate.Run{
 			RetryOf:    old.ID,
 			Origin:     old.Chain(),
 			RollbackOf: old.RollbackOf,
@@ -164,7 +165,7 @@ func runID() string {
 
 // noteLastGood keeps the last good release if the upgrade r replaces one under an alarm. The members are asked, because
 // the record lacks the alarms of a bake time.
-func (o *Orchestrator) noteLastGood(ctx context.Context, v decide.View, r *tracking.Run) {
+func (o *Orchestrator) noteLastGood(ctx context.Context, v decide.View, r *runstate.Run) {
 	if len(r.Ran) < 2 {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -32,7 +33,7 @@ func TestNoteOfStart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := NewCluster(t, "m1")
-				_, err := f.At("m1").Stage(f.Ctx, bytes.NewReader(Packed(t, "1.1.0")), StageOptions{By: "jane", Note: staged, Size: -1})
+				_, err := f.At("m1").Stage(f.Ctx, bytes.NewReader(Packed(t, "1.1.0")), api.StageOptions{By: "jane", Note: staged, Size: -1})
 				f.Must(err)
 				_, err = f.At("m1").Start(f.Ctx, StartOptions{By: c.by, Note: c.note})
 				f.Must(err)
@@ -61,12 +62,12 @@ func TestNoteOfCancelAndRollback(t *testing.T) {
 				f.Rest()
 			}
 			if back {
-				run, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{By: "joe", Note: stop, Now: true})
+				run, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{By: "joe", Note: stop, Now: true})
 				f.Must(err)
 				awaitRollback(f, run, "1.0.0")
 				f.TranscriptHas("run.started", "reason: errors rise")
 			} else {
-				f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{By: "joe", Note: stop}))
+				f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{By: "joe", Note: stop}))
 			}
 			runs := endings(f)
 			if e := runs[len(runs)-1]; e.By != "jane" || e.Note != start || e.CancelledBy != "joe" || e.CancelNote != stop {

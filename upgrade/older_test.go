@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -23,23 +24,23 @@ func TestOlderRelease(t *testing.T) {
 			p := m.Boot()
 			defer p.End()
 			Stage(t, p, version)
-			report, err := p.Check(t.Context(), CheckOptions{})
+			report, err := p.Check(t.Context(), api.CheckOptions{})
 			if err != nil || report.Ready == older {
 				t.Fatalf("%+v, %v", report, err)
 			}
-			plan, err := p.Plan(t.Context(), CheckOptions{})
+			plan, err := p.Plan(t.Context(), api.CheckOptions{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			for what, checks := range map[string][]Check{"check": report.Checks, "plan": plan.Problems} {
-				i := slices.IndexFunc(checks, func(c Check) bool { return c.ID == "archive-older" })
+			for what, checks := range map[string][]api.Check{"check": report.Checks, "plan": plan.Problems} {
+				i := slices.IndexFunc(checks, func(c api.Check) bool { return c.ID == "archive-older" })
 				if i < 0 != !older || older && !strings.Contains(checks[i].Title, "1.1.0 is older than 1.2.0") {
 					t.Errorf("%s: %+v", what, checks)
 				}
 			}
-			opt := CheckOptions{Skip: []string{"archive-older"}}
+			opt := api.CheckOptions{Skip: []string{"archive-older"}}
 			if report, err = p.Check(t.Context(), opt); err != nil || older &&
-				CheckOf(report.Checks, "m1", "archive-older").Result != Skipped {
+				CheckOf(report.Checks, "m1", "archive-older").Result != api.Skipped {
 				t.Errorf("skipped: %+v, %v", report.Checks, err)
 			}
 			if older {

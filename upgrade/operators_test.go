@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -21,15 +22,15 @@ func sendRequest(t *testing.T, p *Proc, what string) (id string, err error) {
 	skip := []string{"failed-before"}
 	switch what {
 	case "retry":
-		return p.Retry(t.Context(), RetryOptions{By: what, Skip: skip})
+		return p.Retry(t.Context(), api.RetryOptions{By: what, Skip: skip})
 	case "rollback":
-		return p.Rollback(t.Context(), RollbackOptions{By: what, Skip: skip})
+		return p.Rollback(t.Context(), api.RollbackOptions{By: what, Skip: skip})
 	case "commit":
-		return "", p.Commit(t.Context(), CommitOptions{By: what})
+		return "", p.Commit(t.Context(), api.CommitOptions{By: what})
 	case "unstage":
-		return "", p.Unstage(t.Context(), UnstageOptions{By: what})
+		return "", p.Unstage(t.Context(), api.UnstageOptions{By: what})
 	case "stage":
-		_, err = p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.3.0"))), StageOptions{By: what, Size: -1})
+		_, err = p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.3.0"))), api.StageOptions{By: what, Size: -1})
 		return "", err
 	}
 	return p.Start(t.Context(), StartOptions{By: what, Skip: skip})

@@ -71,7 +71,7 @@ type Orchestrator struct {
 
 	// The state of the loop.
 	timers   *timers
-	snapshot atomic.Pointer[Snapshot]         // written by New, and then only by the loop
+	snapshot atomic.Pointer[cachedState]      // written by New, and then only by the loop
 	shortage atomic.Pointer[tracking.Waiting] // set if the last step lacked disk space or descriptors
 
 	seen atomic.Pointer[sighting] // the last read of the record, by the loop or for a request

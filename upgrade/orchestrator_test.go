@@ -10,9 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -68,12 +70,12 @@ func TestCancelWhileUnhealthy(t *testing.T) {
 		<-p.Ended
 		q := m.Boot()
 		defer q.End()
-		q.Until(t.Context(), func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "ReadyHookNotReady" })
+		q.Until(t.Context(), func(r runstate.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "ReadyHookNotReady" })
 		begin := time.Now()
-		if err := q.Unstage(t.Context(), UnstageOptions{By: "joe"}); err != nil {
+		if err := q.Unstage(t.Context(), api.UnstageOptions{By: "joe"}); err != nil {
 			t.Fatal(err)
 		}
-		q.Until(t.Context(), func(r tracking.Run) bool { return r.Status == tracking.None })
+		q.Until(t.Context(), func(r runstate.Run) bool { return r.Status == tracking.None })
 		if took := time.Since(begin); took > 5*time.Second {
 			t.Errorf("cancelled after %v", took)
 		}
@@ -93,14 +95,14 @@ func TestTrustIsLocal(t *testing.T) {
 		m := NewMachine(t)
 		p := m.Boot()
 		Stage(t, p, "1.1.0")
-		data, rev, err := m.Record.Load(t.Context(), tracking.KeyRun)
+		data, rev, err := m.Record.Load(t.Context(), runstate.KeyRun)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := tracking.DecodeRun(data)
+		r, err := runstate.DecodeRun(data)
 		r.Archive.Counter, r.Archive.Unsigned = 1<<60, false
 		forged, err2 := r.Encode()
-		_, err3 := m.Record.Swap(t.Context(), tracking.KeyRun, rev, forged)
+		_, err3 := m.Record.Swap(t.Context(), runstate.KeyRun, rev, forged)
 		if err := errors.Join(err, err2, err3); err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +125,7 @@ func TestNotRunning(t *testing.T) {
 		m := NewMachine(t)
 		p := m.Boot()
 		p.End()
-		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
+		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), api.StageOptions{Size: -1})
 		WantRefusal(t, err, Unavailable, "NotRunning")
 		_, err = p.Start(t.Context(), StartOptions{})
 		WantRefusal(t, err, Unavailable, "NotRunning")
@@ -168,12 +170,12 @@ func TestCancel(t *testing.T) {
 				m := NewMachine(t)
 				order := []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted}
 				cancel := func(p *Proc) { // as an operator does, at another moment each time
-					p.Until(p.Ctx, func(r tracking.Run) bool {
+					p.Until(p.Ctx, func(r runstate.Run) bool {
 						turn := r.Turn("m1")
 						return turn != nil && slices.Index(order, turn.State) >= slices.Index(order, state) ||
 							r.Status == tracking.Finished || r.Status == tracking.Failed
 					})
-					p.Unstage(p.Ctx, UnstageOptions{By: "joe"})
+					p.Unstage(p.Ctx, api.UnstageOptions{By: "joe"})
 				}
 				p := m.Boot()
 				Stage(t, p, "1.1.0")
@@ -241,11 +243,11 @@ func TestStatusDocument(t *testing.T) {
 		if err != nil || s.Status != "none" || s.Run != nil || !slices.Equal(s.Actions, []string{"stage"}) {
 			t.Fatalf("at first: %+v, %v", s, err)
 		}
-		if rep, _, _ := m.Record.Load(t.Context(), tracking.KeyMember+"m1"); rep != nil {
+		if rep, _, _ := m.Record.Load(t.Context(), runstate.KeyMember+"m1"); rep != nil {
 			t.Errorf("something was written while nothing is staged: %s", rep)
 		}
 		Stage(t, p, "1.1.0")
-		plan, err := p.Plan(t.Context(), CheckOptions{})
+		plan, err := p.Plan(t.Context(), api.CheckOptions{})
 		if err != nil || plan.From != "1.0.0" || plan.To != "1.1.0" || len(plan.Steps) != 1 {
 			t.Fatalf("plan %+v, %v", plan, err)
 		}

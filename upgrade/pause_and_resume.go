@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -16,8 +17,8 @@ import (
 // Pause suspends the upgrade or rollback in progress. Members that have begun their turn complete it, but no others
 // begin until [Orchestrator.Resume]. Pause returns once the pause is stored in the shared record. Pausing a paused run
 // succeeds.
-func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
-	return o.setDesired(ctx, func(v decide.View, run *tracking.Run) bool {
+func (o *Orchestrator) Pause(ctx context.Context, opt api.PauseOptions) error {
+	return o.setDesired(ctx, func(v decide.View, run *runstate.Run) bool {
 		if run.Wish == tracking.Pause {
 			if !pauseEndsAutomatically(run) {
 				return false // an operator has already paused the run
@@ -38,20 +39,20 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 }
 
 // pauseEndsAutomatically reports whether canary analysis or the update policy has paused run, rather than an operator.
-func pauseEndsAutomatically(run *tracking.Run) bool {
+func pauseEndsAutomatically(run *runstate.Run) bool {
 	return run.PausedBy == decide.ByAnalysis || run.PausedBy == decide.ByPolicy
 }
 
 // detachPauseFromAlarm makes a pause by canary analysis independent of its alarm: the pause then outlasts the alarm,
 // and resuming does not overrule the alarm.
-func detachPauseFromAlarm(run *tracking.Run) {
+func detachPauseFromAlarm(run *runstate.Run) {
 	if run.PausedBy == decide.ByAnalysis {
 		run.Analysis.Held = false
 	}
 }
 
 // pausedLine returns the text for the event log when an operator pauses run.
-func pausedLine(run *tracking.Run, operator string) string {
+func pausedLine(run *runstate.Run, operator string) string {
 	text := "paused" + decide.By(operator) + "; no further member is started"
 	switch {
 	case len(run.Turns) == 1:
@@ -72,7 +73,7 @@ func pausedLine(run *tracking.Run, operator string) string {
 //   - If a fleet is halted because its database has lost commits, the halt ends. A pause then stays in effect.
 //   - If no run is in progress, the alarms of all releases end. A bake time that has raised one ends too. The
 //     observation continues, so another crash or finding raises a new alarm. A damaged replica needs a repair instead.
-func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
+func (o *Orchestrator) Resume(ctx context.Context, opt api.PauseOptions) error {
 	// One call ends only the first hold that applies.
 	if halted, err := o.resumeFleet(ctx, opt); halted || err != nil {
 		return err
@@ -84,7 +85,7 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 		return err
 	}
 
-	return o.setDesired(ctx, func(v decide.View, run *tracking.Run) bool {
+	return o.setDesired(ctx, func(v decide.View, run *runstate.Run) bool {
 		if run.Wish == tracking.Pause {
 			endPause(run, v.Now, opt.By)
 			return true
@@ -105,7 +106,7 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 }
 
 // endPause lets the paused run continue.
-func endPause(run *tracking.Run, now time.Time, by string) {
+func endPause(run *runstate.Run, now time.Time, by string) {
 	run.Wish = tracking.Go
 	run.PausedBy = ""
 	run.PausedAt = time.Time{}
@@ -117,7 +118,7 @@ func endPause(run *tracking.Run, now time.Time, by string) {
 
 // overruleAlarms ends the alarms of all releases if no run is in progress, and reports whether there were any.
 func (o *Orchestrator) overruleAlarms(ctx context.Context, by string) (overruled bool, err error) {
-	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	err = o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		if v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
 			return nil, nil
 		}
@@ -147,12 +148,12 @@ func (o *Orchestrator) overruleAlarms(ctx context.Context, by string) (overruled
 }
 
 // resumeFleet clears the halt that a fleet enters when its database loses commits, and reports whether it was halted.
-func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halted bool, err error) {
+func (o *Orchestrator) resumeFleet(ctx context.Context, opt api.PauseOptions) (halted bool, err error) {
 	if o.fleet == nil {
 		return false, nil
 	}
 
-	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	err = o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		halted = v.Run.Fleet.Halted != ""
 		if !halted {
 			return nil, nil
@@ -169,8 +170,8 @@ func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halte
 
 // setDesired applies edit to the run in progress, to pause or resume it. edit returns false if there is nothing to
 // write. The request is refused if no run is in progress, or if the run is being cancelled.
-func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *tracking.Run) bool) error {
-	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *runstate.Run) bool) error {
+	return o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		run := v.Draft()
 		run.Waiting = v.Run.Waiting
 
@@ -187,7 +188,7 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 }
 
 // requirePausable returns a refusal unless run, a draft of the run in v, can be paused or resumed.
-func requirePausable(v *decide.View, run *tracking.Run) error {
+func requirePausable(v *decide.View, run *runstate.Run) error {
 	// A drain is recorded as a restart, which cannot be paused. But a rollback may run while a drain holds a member,
 	// and that rollback can be paused.
 	rollbackDuringDrain := run.Status == tracking.Working && v.Holder() != ""

@@ -11,8 +11,10 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
@@ -62,13 +64,13 @@ func TestPlainArchive(t *testing.T) {
 			f := NewClusterWith(t, func(c *Config) {
 				c.Keys, c.AllowUnsigned = []archive.PublicKey{key.Public()}, false
 			}, strings.Fields(members)...)
-			if _, err := f.At("m1").Stage(f.Ctx, signed, StageOptions{Size: -1}); err != nil {
+			if _, err := f.At("m1").Stage(f.Ctx, signed, api.StageOptions{Size: -1}); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			wantResult := func(r tracking.Run, want string) {
+			wantResult := func(r runstate.Run, want string) {
 				t.Helper()
 				log := f.Machines["m1"].Transcript()
 				if r.Status != tracking.Finished || !strings.Contains(r.FinalState, want) || r.Archive.Version == "" {
@@ -82,7 +84,7 @@ func TestPlainArchive(t *testing.T) {
 			}
 			wantResult(f.Ends(), "finished: kvd 1.1.0 on "+members)
 			synctest.Wait()
-			if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
+			if _, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			wantResult(f.Ends(), "finished: kvd 1.0.0 on "+members)
@@ -105,15 +107,15 @@ func TestPlainArchiveOfEarlierVersion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, rev, _ := m.Record.Load(t.Context(), tracking.KeyRun)
-		if _, err := m.Record.Swap(t.Context(), tracking.KeyRun, rev, data); err != nil {
+		_, rev, _ := m.Record.Load(t.Context(), runstate.KeyRun)
+		if _, err := m.Record.Swap(t.Context(), runstate.KeyRun, rev, data); err != nil {
 			t.Fatal(err)
 		}
 		q := m.Boot()
 		if s, err := q.Status(t.Context()); err != nil || s.Run.To != "1.1.0" {
 			t.Errorf("the status says that it went to %q, %v", s.Run.To, err)
 		}
-		if _, err := q.Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := q.Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		<-q.Ended

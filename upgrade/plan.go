@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/bake"
@@ -23,26 +24,26 @@ import (
 
 // Plan previews an upgrade without changing anything. It reports the order of the members, the time limits, the effect
 // on clients and any failed checks, for the archive that opt.Head describes or else for the staged archive.
-func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, error) {
+func (o *Orchestrator) Plan(ctx context.Context, opt api.CheckOptions) (api.PlanReport, error) {
 	if err := rollout.Validate(opt.Rollout); err != nil {
-		return PlanReport{}, err
+		return api.PlanReport{}, err
 	}
 	rules := o.c.rules()
 	rules.Rollout = rollout.Resolve(opt.Rollout, o.c.Rollout)
 
 	checked, err := o.Check(ctx, opt)
 	if err != nil {
-		return PlanReport{}, err
+		return api.PlanReport{}, err
 	}
 	view, err := o.observe(ctx)
 	if err != nil {
-		return PlanReport{}, record.Unavailable(err)
+		return api.PlanReport{}, record.Unavailable(err)
 	}
 	o.askVersions(ctx, &view)
 
 	aboutStaged := opt.Head == nil
 	if aboutStaged && checked.Archive == nil && !upgradePending(&view.Run) {
-		return PlanReport{}, nothingStaged("stage an archive, or name one")
+		return api.PlanReport{}, nothingStaged("stage an archive, or name one")
 	}
 	if aboutStaged && view.FetchesByWave() {
 		rules.Rollout.FetchByWave = true
@@ -59,7 +60,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	compat.Plan(&p.report)
 
 	for _, check := range checked.Checks {
-		if check.Result == Fail {
+		if check.Result == api.Fail {
 			p.report.Problems = append(p.report.Problems, check)
 		}
 	}
@@ -67,7 +68,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 }
 
 // upgradePending reports whether run is an upgrade that has not finished.
-func upgradePending(run *tracking.Run) bool {
+func upgradePending(run *runstate.Run) bool {
 	return run.Kind != tracking.KindRollback && run.Status != tracking.None && run.Status != tracking.Finished
 }
 
@@ -75,26 +76,26 @@ func upgradePending(run *tracking.Run) bool {
 type planner struct {
 	o          *Orchestrator
 	view       *decide.View
-	opt        CheckOptions
+	opt        api.CheckOptions
 	rules      tracking.Rules
-	checked    CheckReport
+	checked    api.CheckReport
 	noTransfer bool // leadership cannot be transferred
 
-	report  PlanReport
+	report  api.PlanReport
 	skipped map[string]bool // the members that fail their checks, and that the run would skip
-	pending []PlanStep      // the steps that would change a member
+	pending []api.PlanStep  // the steps that would change a member
 }
 
 // describeRelease begins the report with the versions, the limits and the plan's ID.
 func (p *planner) describeRelease() {
 	release := p.checked.Archive
-	p.report = PlanReport{
+	p.report = api.PlanReport{
 		Product: p.checked.Product,
 		To:      p.view.Run.Archive.Version,
 		Ready:   p.checked.Ready,
 		Archive: release,
 		Fleet:   p.view.Fleet,
-		Limits:  PlanLimits{Member: p.o.c.MemberTimeout, MinHealthy: p.o.c.MinHealthy},
+		Limits:  api.PlanLimits{Member: p.o.c.MemberTimeout, MinHealthy: p.o.c.MinHealthy},
 	}
 
 	if release != nil {
@@ -121,7 +122,7 @@ func (p *planner) listSteps() {
 		member := p.view.StatusMember(m)
 		memberReport := p.view.Reports[member.ID]
 		isFirst := i == 0
-		step := PlanStep{
+		step := api.PlanStep{
 			Member:  member.ID,
 			Addr:    member.URL,
 			Zone:    member.Zone,
@@ -146,7 +147,7 @@ func (p *planner) listSteps() {
 }
 
 // whyNoTurn explains why the member of step may get no turn, or returns "" if it gets one.
-func (p *planner) whyNoTurn(step *PlanStep, healthy bool) string {
+func (p *planner) whyNoTurn(step *api.PlanStep, healthy bool) string {
 	switch {
 	case changesNoBinary(step):
 		return "already runs this version: nothing to do"
@@ -160,7 +161,7 @@ func (p *planner) whyNoTurn(step *PlanStep, healthy bool) string {
 
 // changesNoBinary reports whether the member of step is known to run the target binary already. Now and Then are the
 // digests before and after the step, or "" if unknown.
-func changesNoBinary(step *PlanStep) bool {
+func changesNoBinary(step *api.PlanStep) bool {
 	return step.Now != "" && step.Now == step.Then
 }
 
@@ -241,7 +242,7 @@ func (p *planner) describeAnalysis(ctx context.Context) {
 
 // targetDigest returns the digest of the binary in c.Archive that the member with report r would install, or "" if it
 // is unknown. If r names no platform, that of the local member is assumed.
-func targetDigest(c CheckReport, r tracking.Report) string {
+func targetDigest(c api.CheckReport, r runstate.Report) string {
 	if c.Archive == nil {
 		return ""
 	}
@@ -266,8 +267,8 @@ func (o *Orchestrator) standaloneCost() []string {
 
 // plan returns the members and rules for a run of rel with rollout r that starts now. The plan's ID is a hash of these
 // inputs, so that Start can detect a change since the operator's review.
-func (o *Orchestrator) plan(v *decide.View, rel archive.Release, r tracking.Rollout) tracking.Plan {
-	plan := tracking.Plan{Run: v.Run.ID, Rules: o.c.rules()}
+func (o *Orchestrator) plan(v *decide.View, rel archive.Release, r tracking.Rollout) runstate.Plan {
+	plan := runstate.Plan{Run: v.Run.ID, Rules: o.c.rules()}
 	plan.Rules.Rollout = r
 
 	hash := sha256.New()

@@ -56,7 +56,7 @@ func Probe(id Identity) { ProbeWith(id, nil) }
 // rather than before the application's init functions. Start background jobs after ProbeWith.
 func ProbeWith(id Identity, newReplacer func(Program) Replacer) {
 	startup.Record()
-	inHandOver := startup.Getenv(guard.WaitsEnv) != "" && startup.Getenv(restart.Variable) != ""
+	inHandOver := startup.Getenv(guard.WaitsEnv) != "" && startup.Getenv(startup.SocketsEnv) != ""
 	if inHandOver { // as the new process
 		startup.CatchHangUp()
 	}
@@ -112,17 +112,6 @@ type Started struct {
 	lateData    string                      // describes a setting about the data that was made too late, or is ""
 }
 
-// A Process tells [BootAt] how a server is restarted and when it has died. It is for simulated servers, and for servers
-// that upgrade a file other than their own executable. The zero value stands for the operating system's process.
-type Process struct {
-	// Start replaces the process with the binary at path. It returns only if that fails, or if there is no process to
-	// stop yet.
-	Start func(path string) error
-
-	// Gone is closed when the process has died, after which nothing acts on its behalf.
-	Gone <-chan struct{}
-}
-
 // Boot locates the running binary, reads this machine's upgrade state, and rolls back a new binary that has failed.
 // Call it once when the binary starts as a server, before it opens anything. Other commands of the same binary must not
 // call it.
@@ -153,13 +142,6 @@ func BootWith(id Identity, newReplacer func(Program) Replacer) (*Started, error)
 	started, err := wrapStarted(s, err)
 	started.prepareDatabasesAtBoot()
 	return started, err
-}
-
-// BootAt is like [Boot], for the binary at path and the given process. It is for tests, and for servers that upgrade a
-// file other than their own executable. If a rollback calls process.Start and that returns, BootAt returns an error
-// that wraps its error.
-func BootAt(path string, id Identity, process Process) (*Started, error) {
-	return wrapStarted(guard.BootAt(path, guard.Identity(id), guard.Process(process)))
 }
 
 // wrapStarted converts the result of guard.Boot to the public type, and passes err through.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // A store may block until there is a leader, so a read alone cannot tell an outage from an election or a slow machine.
@@ -126,7 +127,7 @@ type rollCall struct {
 	listErr error            // why the membership has not listed them; nil if it has
 
 	answered map[cluster.MemberID]bool
-	reports  map[cluster.MemberID]PeerReport
+	reports  map[cluster.MemberID]peerapi.Report
 
 	// undecided is set if a voter can be judged neither by the membership nor by a direct request.
 	undecided bool
@@ -137,7 +138,7 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 	roll := rollCall{
 		members:  o.lastSeen().members,
 		answered: map[cluster.MemberID]bool{cluster.MemberID(o.self): true},
-		reports:  map[cluster.MemberID]PeerReport{},
+		reports:  map[cluster.MemberID]peerapi.Report{},
 	}
 
 	everListed := false // the cluster backend has listed the members at least once
@@ -167,7 +168,7 @@ func (o *Orchestrator) callRoll(ctx context.Context) rollCall {
 // askMembersAndMembership asks the members in roll for their reports, and adds their answers to roll. Concurrently, it
 // asks the membership for its list of members, which it returns.
 func (o *Orchestrator) askMembersAndMembership(ctx context.Context, roll *rollCall) ([]cluster.Member, error) {
-	var newReports map[cluster.MemberID]PeerReport
+	var newReports map[cluster.MemberID]peerapi.Report
 	var asking sync.WaitGroup
 	asking.Go(func() { newReports = o.peers.Answering(ctx, roll.members) })
 	listedMembers, err := o.c.Cluster.Members(ctx)

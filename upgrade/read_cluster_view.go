@@ -6,10 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // observe returns a fresh view of the cluster for an operator's request. It reads the whole record.
@@ -78,10 +79,10 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 // standing returns this member's condition for its reports: whether its replica has stopped applying the log or is
 // damaged, and how a new binary has fared as the leader. A non-empty result carries this process's ID, so that readers
 // ignore it after a restart.
-func (o *Orchestrator) standing() tracking.Standing {
-	s := tracking.Standing{Stalled: o.progress.Stalled(), Damaged: o.integrity.Damaged()}
+func (o *Orchestrator) standing() runstate.Standing {
+	s := runstate.Standing{Stalled: o.progress.Stalled(), Damaged: o.integrity.Damaged()}
 	o.successor.Report(&s)
-	if s != (tracking.Standing{}) {
+	if s != (runstate.Standing{}) {
 		s.Boot = o.started.BootID
 	}
 	return s
@@ -89,20 +90,20 @@ func (o *Orchestrator) standing() tracking.Standing {
 
 // update calls edit with a fresh view and writes the run that it returns, retrying after conflicts. A nil run writes
 // nothing. See record.Record.Request.
-func (o *Orchestrator) update(ctx context.Context, edit func(decide.View) (*tracking.Run, error)) error {
+func (o *Orchestrator) update(ctx context.Context, edit func(decide.View) (*runstate.Run, error)) error {
 	return o.record.Request(ctx, o.observe, edit)
 }
 
 // probeUnhealthy directly queries the members that the membership reports as unhealthy, because it may not have noticed
 // their recovery yet. It marks one as healthy in v if counts returns true for its report, and returns the IDs of the
 // others that respond.
-func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, counts func(PeerReport) bool) []string {
+func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, counts func(peerapi.Report) bool) []string {
 	return o.peers.ProbeUnhealthy(ctx, v, o.Internal().PeerReport, counts)
 }
 
 // askVersions asks the members which binaries they run and keep, updates v.Reports, and returns the responses by member
 // ID. See peer.Others.Versions. The local member also adds the crashes that it has yet to report.
-func (o *Orchestrator) askVersions(ctx context.Context, v *decide.View) map[string]PeerReport {
+func (o *Orchestrator) askVersions(ctx context.Context, v *decide.View) map[string]peerapi.Report {
 	own := v.Reports[v.Self]
 	own.Keeps = o.binaries.Kept()
 	if crashes := o.bake.CrashVerdict(v); decide.IsNewFinding(&v.Run, crashes) {
@@ -115,15 +116,15 @@ func (o *Orchestrator) askVersions(ctx context.Context, v *decide.View) map[stri
 }
 
 // alarms returns the alarms in v, in this member's state, and in answers, the reports of the other members.
-func (o *Orchestrator) alarms(v *decide.View, answers map[string]PeerReport) []api.Alarm {
-	all := map[string]PeerReport{o.self: o.ownAlarms()}
+func (o *Orchestrator) alarms(v *decide.View, answers map[string]peerapi.Report) []api.Alarm {
+	all := map[string]peerapi.Report{o.self: o.ownAlarms()}
 	maps.Copy(all, answers)
 	return v.Alarms(all)
 }
 
 // ownAlarms returns the fields of this member's report that can hold an alarm.
-func (o *Orchestrator) ownAlarms() PeerReport {
-	return PeerReport{
+func (o *Orchestrator) ownAlarms() peerapi.Report {
+	return peerapi.Report{
 		Member:  o.self,
 		Version: o.started.Identity.Version,
 		Bake:    o.bake.Status(),

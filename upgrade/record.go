@@ -3,11 +3,12 @@ package upgrade
 import (
 	"context"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // Record returns the current or last run (upgrade or rollback), as stored in the record that all members share.
-func (o internalOperations) Record(ctx context.Context) (tracking.Run, error) {
+func (o internalOperations) Record(ctx context.Context) (runstate.Run, error) {
 	return o.record.Run(ctx)
 }
 

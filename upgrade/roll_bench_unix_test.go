@@ -24,10 +24,12 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
@@ -196,7 +198,7 @@ func (r *roll) supervise(i int, p *Proc) {
 func (r *roll) play(before time.Duration) (done int) {
 	first := r.alive[r.members[0].ID]
 	r.wg.Go(func() {
-		if _, err := first.Stage(r.ctx, bytes.NewReader(Packed(r.t, "1.1.0")), StageOptions{Size: -1}); err != nil {
+		if _, err := first.Stage(r.ctx, bytes.NewReader(Packed(r.t, "1.1.0")), api.StageOptions{Size: -1}); err != nil {
 			if r.ctx.Err() == nil {
 				r.t.Error(err)
 			}
@@ -206,7 +208,7 @@ func (r *roll) play(before time.Duration) (done int) {
 		if err != nil {
 			return
 		}
-		c := tracking.Checked{Run: run.ID, Target: string(archive.DigestOf([]byte(Script("1.1.0"))))}
+		c := runstate.Checked{Run: run.ID, Target: string(archive.DigestOf([]byte(Script("1.1.0"))))}
 		for _, p := range r.alive {
 			(*Private[*turn.Checker](p.Orchestrator)).SetResult(c)
 		}
@@ -216,14 +218,14 @@ func (r *roll) play(before time.Duration) (done int) {
 	})
 	for cpuTime()-before < rollLimit { // poll rarely, since polling counts as the members' time
 		wait.For(r.ctx, 10*time.Second)
-		data, _, _ := r.record.Load(r.ctx, tracking.KeyRun)
-		g, err := tracking.DecodeGist(data)
+		data, _, _ := r.record.Load(r.ctx, runstate.KeyRun)
+		g, err := runstate.DecodeGist(data)
 		if err != nil {
 			r.t.Error(err)
 			break
 		}
 		if g.Status == tracking.Failed {
-			run, _ := tracking.DecodeRun(data)
+			run, _ := runstate.DecodeRun(data)
 			r.t.Error(run.FinalState)
 		}
 		if g.Status == tracking.Finished || g.Status == tracking.Failed {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -29,7 +30,7 @@ func reinstalledWithoutM3(t *testing.T, version string) *Cluster {
 	f.MustUpgrade(version)
 	f.MustRollBackTo("1.0.0")
 	awaitReturn := stopM3(f)
-	_, err := f.At("m1").Stage(f.Ctx, bytes.NewReader(Packed(t, version)), upgrade.StageOptions{Size: -1, Forget: []string{"m3"}})
+	_, err := f.At("m1").Stage(f.Ctx, bytes.NewReader(Packed(t, version)), api.StageOptions{Size: -1, Forget: []string{"m3"}})
 	f.Must(err)
 	_, err = f.At("m1").Start(f.Ctx, upgrade.StartOptions{AllowOutage: true})
 	f.Must(err)
@@ -74,7 +75,7 @@ func TestRollbackAfterPartialDowngrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		f.UpgradePartly("1.0.0", "archive-older")
-		f.RollsBack("m1", upgrade.RollbackOptions{To: "1.1.0"})
+		f.RollsBack("m1", api.RollbackOptions{To: "1.1.0"})
 		if got := f.Versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
 			t.Errorf("the members run %s", got)
 		}
@@ -86,7 +87,7 @@ func TestRollbackAfterMissedRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		awaitReturn := stopM3(f)
-		f.RollsBack("m1", upgrade.RollbackOptions{Forget: []string{"m3"}, AllowOutage: true})
+		f.RollsBack("m1", api.RollbackOptions{Forget: []string{"m3"}, AllowOutage: true})
 		awaitReturn()
 		f.Unstage()
 		f.MustRollBackTo("1.0.0")

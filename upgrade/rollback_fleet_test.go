@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -22,7 +23,7 @@ func TestClusterRollback(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		up := f.Machines["m1"].Run()
 		leader := f.Leader()
-		id, err := f.At("m2").Rollback(t.Context(), RollbackOptions{By: "jane"})
+		id, err := f.At("m2").Rollback(t.Context(), api.RollbackOptions{By: "jane"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,7 +41,7 @@ func TestClusterRollback(t *testing.T) {
 		if f.Out[2] != leader {
 			t.Errorf("went away in the order %s, and %s led", f.Out, leader)
 		}
-		if again, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); again != id || err != nil {
+		if again, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{}); again != id || err != nil {
 			t.Errorf("again: %s, %v", again, err)
 		}
 		s, err := f.At("m1").Status(t.Context())
@@ -59,8 +60,8 @@ func TestClusterRollback(t *testing.T) {
 			}
 		}
 		// After its commit, a rollback is neither started again nor reported as started.
-		f.Must(f.At("m2").Commit(t.Context(), CommitOptions{}))
-		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		f.Must(f.At("m2").Commit(t.Context(), api.CommitOptions{}))
+		_, err = f.At("m1").Rollback(t.Context(), api.RollbackOptions{})
 		RefusedFor(t, err, "Committed")
 	})
 }
@@ -71,11 +72,11 @@ func TestClusterRollbackOfWhatWasRemoved(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		up := f.Machines["m1"].Run()
 		for _, want := range []string{"1.0.0", "1.1.0"} {
-			if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+			if err := f.At("m1").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{To: want}); err != nil {
+			if _, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{To: want}); err != nil {
 				t.Fatal(err)
 			}
 			r := f.Ends()
@@ -94,11 +95,11 @@ func TestClusterRollbackPastWhatNeverBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		Stage(t, f.At("m1"), "1.2.0")
-		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
@@ -118,7 +119,7 @@ func TestClusterRollbackAfterManualDowngrade(t *testing.T) {
 		if err != nil || s.Run.BackTo == nil || *s.Run.BackTo != "1.0.0" {
 			t.Errorf("the status says back to %v, %v", s.Run.BackTo, err)
 		}
-		if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
@@ -169,7 +170,7 @@ func TestClusterRollbackAfterFailed(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := failed12(t)
 				f.Out = nil
-				if _, err := f.At(at).Rollback(t.Context(), RollbackOptions{}); err != nil {
+				if _, err := f.At(at).Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				r := f.Ends()
@@ -188,11 +189,11 @@ func TestClusterRollbackAfterFailed(t *testing.T) {
 	t.Run("cancelled and removed", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := failed12(t)
-			if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+			if err := f.At("m1").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+			if _, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
@@ -222,7 +223,7 @@ func TestClusterRollbackFailsAndRetries(t *testing.T) {
 					return err
 				}
 				f.Sim.Lead("m1")
-				if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+				if _, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				r := f.Ends()
@@ -234,9 +235,9 @@ func TestClusterRollbackFailsAndRetries(t *testing.T) {
 				RefusedFor(t, err, "RunFailed")
 				var id string
 				if again == "retry" {
-					id, err = f.At("m2").Retry(t.Context(), RetryOptions{})
+					id, err = f.At("m2").Retry(t.Context(), api.RetryOptions{})
 				} else {
-					id, err = f.At("m2").Rollback(t.Context(), RollbackOptions{})
+					id, err = f.At("m2").Rollback(t.Context(), api.RollbackOptions{})
 				}
 				if err != nil {
 					t.Fatal(err)
@@ -267,7 +268,7 @@ func TestRollbackOnTrial(t *testing.T) {
 			}
 		}
 		broken.Store(true)
-		if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		r := f.Ends()

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -37,7 +37,7 @@ func TestRollbackThatLeadsForward(t *testing.T) {
 					}
 				}
 				if c.left != "" {
-					_, err := f.At("m1").Rollback(f.Ctx, upgrade.RollbackOptions{To: c.left})
+					_, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{To: c.left})
 					if f.Must(err); f.Ends().Reason != "" || strings.Count(f.Versions(), c.left) != 3 {
 						t.Errorf("the members run %s", f.Versions())
 					}

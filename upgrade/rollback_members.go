@@ -6,9 +6,11 @@ import (
 	"sync"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // chooseRollbackMembers finds out which members can take part in a rollback, and returns v and request adjusted to
@@ -52,8 +54,8 @@ func withoutHealthy(v *decide.View, ids []string) []string {
 
 // checkRollback asks every reachable member whether it can perform the rollback r, before r is written to the record.
 // It returns this member's result, and a refusal if a member that is not excluded cannot.
-func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run,
-	request decide.Launch) (tracking.Checked, error) {
+func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r runstate.Run,
+	request decide.Launch) (runstate.Checked, error) {
 	// Check this member and the others concurrently.
 	var refusals []*Refusal
 	var others sync.WaitGroup
@@ -70,7 +72,7 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 // requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is
 // missing from answers. That member may have restarted into the new version since its last report, which would change
 // the rollback target. answers is nil if members cannot be queried.
-func requireVersions(v *decide.View, answers map[string]PeerReport, excluded []string) error {
+func requireVersions(v *decide.View, answers map[string]peerapi.Report, excluded []string) error {
 	failedUpgrade := v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed
 	if answers == nil || !failedUpgrade || v.AnyRuns(v.RunVersion()) {
 		return nil

@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
@@ -13,7 +15,7 @@ import (
 // rollbackNow records that the upgrade in progress is cancelled and that a rollback follows, and returns the ID that
 // the rollback will have. It does not wait, because the coordinator performs both. If there is no upgrade to cancel, it
 // returns "" and no error, and the caller starts an ordinary rollback.
-func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (string, error) {
+func (o *Orchestrator) rollbackNow(ctx context.Context, opt api.RollbackOptions) (string, error) {
 	if err := validateOptions(opt.Skip, opt.Rollout); err != nil {
 		return "", err
 	}
@@ -23,7 +25,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (st
 
 	newID := runID()
 	var resultID string // of the last attempt
-	err := o.update(ctx, func(v decide.View) (next *tracking.Run, err error) {
+	err := o.update(ctx, func(v decide.View) (next *runstate.Run, err error) {
 		next, resultID, err = o.attemptRollbackNow(ctx, &v, newID, opt)
 		return next, err
 	})
@@ -36,7 +38,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (st
 // attemptRollbackNow handles a request to cancel the upgrade in v and roll back. It returns the run to write, if any,
 // and the run ID for the operator. That ID is "" if an ordinary rollback has to start instead.
 func (o *Orchestrator) attemptRollbackNow(ctx context.Context, v *decide.View, newID string,
-	opt RollbackOptions) (next *tracking.Run, id string, err error) {
+	opt api.RollbackOptions) (next *runstate.Run, id string, err error) {
 	run := &v.Run
 	if run.Status != tracking.Working {
 		o.askVersions(ctx, v) // members write no reports while nothing is staged
@@ -87,7 +89,7 @@ func alreadyUndone(v *decide.View, wanted string) bool {
 // queueRollback returns the upgrade in v as cancelled, with a rollback that follows under the given ID. It returns a
 // refusal if a member could not roll back.
 func (o *Orchestrator) queueRollback(ctx context.Context, v *decide.View, id string,
-	opt RollbackOptions) (*tracking.Run, error) {
+	opt api.RollbackOptions) (*runstate.Run, error) {
 	// The rollback inherits the upgrade's exclusions, waves and permission for an outage.
 	upgrade := &v.Run
 	allowOutage := opt.AllowOutage || upgrade.Rules.AllowOutage
@@ -98,7 +100,7 @@ func (o *Orchestrator) queueRollback(ctx context.Context, v *decide.View, id str
 	plan := o.plan(v, archive.Release{}, rollout.Resolve(opt.Rollout, upgrade.Rules.Rollout))
 	request.ApplyTo(&plan)
 
-	next, err := v.QueueRollback(tracking.Back{
+	next, err := v.QueueRollback(runstate.Back{
 		Run:       id,
 		By:        request.By,
 		Plan:      plan.ID,
@@ -125,10 +127,10 @@ func (o *Orchestrator) queueRollback(ctx context.Context, v *decide.View, id str
 
 	// The operator's note explains the cancellation of the upgrade, unless an earlier request has cancelled it.
 	if upgrade.Wish != tracking.Cancel {
-		next.SetNote(tracking.RunNote{Of: upgrade.ID, By: opt.By, Cancel: true, Note: opt.Note})
+		next.SetNote(runstate.RunNote{Of: upgrade.ID, By: opt.By, Cancel: true, Note: opt.Note})
 	}
 
 	// The same note always explains the rollback.
-	next.SetNote(tracking.RunNote{Of: id, By: opt.By, Note: opt.Note})
+	next.SetNote(runstate.RunNote{Of: id, By: opt.By, Note: opt.Note})
 	return &next, nil
 }

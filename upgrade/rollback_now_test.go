@@ -10,17 +10,19 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // awaitRollback waits for the end of the rollback run, and fails unless it has finished and all
 // members run version.
-func awaitRollback(f *Cluster, run, version string) tracking.Run {
+func awaitRollback(f *Cluster, run, version string) runstate.Run {
 	f.T.Helper()
 	awaitRunID(f, run)
 	r := f.Ends()
@@ -49,20 +51,20 @@ func awaitRunID(f *Cluster, run string) {
 
 // upgradeAndRollBack starts an upgrade to 1.1.0, and requests a rollback on the member at once the run satisfies when.
 // It returns the ID that the rollback will have.
-func upgradeAndRollBack(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) string {
+func upgradeAndRollBack(f *Cluster, at string, when func(runstate.Run) bool, then func(*Proc)) string {
 	f.T.Helper()
 	asked := requestRollbackWhen(f, at, when, then)
 	f.Start("m1", StartOptions{})
 	return <-asked
 }
 
-func requestRollbackWhen(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) <-chan string {
+func requestRollbackWhen(f *Cluster, at string, when func(runstate.Run) bool, then func(*Proc)) <-chan string {
 	f.T.Helper()
 	asked := make(chan string, 1)
 	f.Once(when, func() {
 		p := f.At(at)
 		go func() {
-			run, err := p.Rollback(f.T.Context(), RollbackOptions{By: "jane", Now: true})
+			run, err := p.Rollback(f.T.Context(), api.RollbackOptions{By: "jane", Now: true})
 			if err != nil {
 				f.T.Error(err)
 			}
@@ -81,7 +83,7 @@ func TestRollbackNow(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		at    string // the member that gets the request
-		when  func(tracking.Run) bool
+		when  func(runstate.Run) bool
 		kills bool // kill that member afterwards
 	}{
 		{"the leader", "m1", InState("m2", tracking.Restarting), false},
@@ -102,7 +104,7 @@ func TestRollbackNow(t *testing.T) {
 				t.Errorf("%+v", r)
 			}
 			synctest.Wait()
-			if again, err := f.At("m2").Rollback(t.Context(), RollbackOptions{Now: true}); err != nil || again != run {
+			if again, err := f.At("m2").Rollback(t.Context(), api.RollbackOptions{Now: true}); err != nil || again != run {
 				t.Errorf("once more: %s, %v", again, err)
 			}
 		})
@@ -128,7 +130,7 @@ func TestRollbackNowOfNothing(t *testing.T) {
 		if err != nil || s.Progress.Skipped != 3 || deref(s.Phase) != "untouched" || deref(s.Run.Result) != "finished" {
 			t.Errorf("%v: %+v, phase %s, %s", err, s.Progress, deref(s.Phase), deref(s.Run.Result))
 		}
-		if again, err := f.At("m3").Rollback(t.Context(), RollbackOptions{Now: true}); err != nil || again != r.ID {
+		if again, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{Now: true}); err != nil || again != r.ID {
 			t.Errorf("once more: %s, %v", again, err)
 		}
 	})
@@ -141,7 +143,7 @@ func TestRollbackNowAfterCancel(t *testing.T) {
 		f.Sim.Lead("m1")
 		Stage(t, f.At("m1"), "1.2.0")
 		f.Once(InState("m2", tracking.Claimed), func() {
-			go func() { _ = f.At("m1").Unstage(t.Context(), UnstageOptions{}) }()
+			go func() { _ = f.At("m1").Unstage(t.Context(), api.UnstageOptions{}) }()
 			synctest.Wait()
 		})
 		id, err := f.At("m1").Start(t.Context(), StartOptions{})
@@ -150,7 +152,7 @@ func TestRollbackNowAfterCancel(t *testing.T) {
 		}
 		f.AwaitRemoved()
 		synctest.Wait()
-		run, err := f.At("m3").Rollback(t.Context(), RollbackOptions{Now: true})
+		run, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{Now: true})
 		time.Sleep(time.Minute)
 		if r := f.Machines["m1"].Run(); err != nil || run != id || r.ID != id || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
 			t.Errorf("%s, %v: %s: %s", run, err, f.Versions(), r.FinalState)
@@ -163,7 +165,7 @@ func TestRollbackNowOrNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Rejoining), func() {
-			_, err := f.At("m3").Rollback(t.Context(), RollbackOptions{})
+			_, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{})
 			if no := WantRefusal(t, err, Conflict, "RunInProgress"); !strings.Contains(no.Remedy, "rollback --now") {
 				t.Errorf("%+v", no)
 			}
@@ -171,7 +173,7 @@ func TestRollbackNowOrNot(t *testing.T) {
 		f.Start("m1", StartOptions{})
 		f.Ends()
 		synctest.Wait()
-		run, err := f.At("m3").Rollback(t.Context(), RollbackOptions{Now: true})
+		run, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{Now: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -198,9 +200,9 @@ func TestRollbackNowAfterFailure(t *testing.T) {
 		f.Rest()
 		reason := ""
 		run := upgradeAndRollBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
-			f.Once(func(r tracking.Run) bool { return r.Status == tracking.Failed }, func() {
+			f.Once(func(r runstate.Run) bool { return r.Status == tracking.Failed }, func() {
 				reason = f.Machines["m1"].Run().Reason
-				go func() { _ = f.At("m2").Unstage(t.Context(), UnstageOptions{By: "joe"}) }()
+				go func() { _ = f.At("m2").Unstage(t.Context(), api.UnstageOptions{By: "joe"}) }()
 				synctest.Wait()
 			})
 		})
@@ -217,8 +219,8 @@ func TestBeginWhileRollbackIsPending(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		run := upgradeAndRollBack(f, "m1", InState("m2", tracking.Restarting), func(p *Proc) {
 			_, err := p.Start(t.Context(), StartOptions{})
-			_, err2 := p.Stage(t.Context(), strings.NewReader("something else"), StageOptions{Size: -1})
-			for _, err := range []error{err, err2, p.Pause(t.Context(), PauseOptions{})} {
+			_, err2 := p.Stage(t.Context(), strings.NewReader("something else"), api.StageOptions{Size: -1})
+			for _, err := range []error{err, err2, p.Pause(t.Context(), api.PauseOptions{})} {
 				if no := WantRefusal(t, err, Conflict, "Cancelling"); !strings.Contains(no.Message,
 					"being cancelled by jane; then all roll back to 1.0.0 by jane") {
 					t.Errorf("%+v", no)

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -84,7 +85,7 @@ func TestRollbackReachesKeptBinary(t *testing.T) {
 	}
 	nothing := func(*Cluster) {}
 	staged := func(f *Cluster) { Stage(f.T, f.At("m1"), "1.2.0") }
-	commit := func(f *Cluster) { f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{})) }
+	commit := func(f *Cluster) { f.Must(f.At("m1").Commit(f.Ctx, api.CommitOptions{})) }
 	for name, c := range map[string]struct {
 		cluster  bool // also test in a cluster
 		then     func(*Cluster)
@@ -94,7 +95,7 @@ func TestRollbackReachesKeptBinary(t *testing.T) {
 		"a release is staged":                     {true, staged, "1.1.0", "1.0.0"},
 		"a release was cancelled": {false, func(f *Cluster) {
 			f.Once(InState("m1", tracking.Claimed), func() {
-				go f.At("m1").Unstage(f.Ctx, UnstageOptions{})
+				go f.At("m1").Unstage(f.Ctx, api.UnstageOptions{})
 				synctest.Wait()
 			})
 			f.Install("1.2.0")
@@ -124,7 +125,7 @@ func TestRollbackReachesKeptBinary(t *testing.T) {
 		"the old record is committed":       {true, restored(commit, "1.2.0"), "1.2.0", "1.1.0"},
 		"the old record is failed":          {false, restored(failsEverywhere, "1.3.0"), "1.3.0", "1.1.0"},
 		"the old record is rolled back": {false,
-			restored(func(f *Cluster) { f.RollsBack("m1", RollbackOptions{}) }, "1.2.0", "1.3.0"), "1.3.0", "1.2.0"},
+			restored(func(f *Cluster) { f.RollsBack("m1", api.RollbackOptions{}) }, "1.2.0", "1.3.0"), "1.3.0", "1.2.0"},
 	} {
 		for _, ids := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
 			if len(ids) > 1 && (!c.cluster || !tiertest.Runs(t, tiertest.Proof)) {
@@ -134,9 +135,9 @@ func TestRollbackReachesKeptBinary(t *testing.T) {
 				f := Upgraded(t, ids...)
 				c.then(f)
 				offers(f, fmt.Sprint(c.to, " ", ids, " []"))
-				_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{To: "0.9.0"})
+				_, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{To: "0.9.0"})
 				RefusedFor(t, err, "OtherTarget")
-				r := f.RollsBack(ids[len(ids)-1], RollbackOptions{})
+				r := f.RollsBack(ids[len(ids)-1], api.RollbackOptions{})
 				if r.From != c.from || strings.Count(f.Versions(), c.to) != len(ids) {
 					t.Errorf("%s: %s", f.Versions(), r.FinalState)
 				}
@@ -150,13 +151,13 @@ func TestRollbackReachesKeptBinary(t *testing.T) {
 func TestCommitAfterRestoredCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1")
-		f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{}))
+		f.Must(f.At("m1").Commit(f.Ctx, api.CommitOptions{}))
 		synctest.Wait()
 		saved := f.BackUp()
 		f.Install("1.2.0")
 		f.Restore(saved)
 		offers(f, "1.1.0 [m1] []")
-		f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{}))
+		f.Must(f.At("m1").Commit(f.Ctx, api.CommitOptions{}))
 		synctest.Wait()
 		if _, err := f.At("m1").Binaries.PreviousDigest(f.Ctx); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("the kept program after the commit: %v", err)
@@ -172,14 +173,14 @@ func TestRollbackGoesFurtherByName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
 		offers(f, "1.1.0 [m2] []")
-		first := f.RollsBack("m1", RollbackOptions{})
+		first := f.RollsBack("m1", api.RollbackOptions{})
 		offers(f, "1.0.0 [m1 m2 m3] []")
 		for _, to := range []string{"", "1.1.0"} {
-			if id, err := f.At("m3").Rollback(t.Context(), RollbackOptions{To: to}); id != first.ID || err != nil {
+			if id, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{To: to}); id != first.ID || err != nil {
 				t.Errorf("repeated with %q: %s, %v", to, id, err)
 			}
 		}
-		if r := f.RollsBack("m3", RollbackOptions{To: "1.0.0"}); f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" || r.From != "1.1.0" {
+		if r := f.RollsBack("m3", api.RollbackOptions{To: "1.0.0"}); f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" || r.From != "1.1.0" {
 			t.Errorf("%s: %s", f.Versions(), r.FinalState)
 		}
 	})
@@ -201,7 +202,7 @@ func TestRollbackExcludesMemberWithoutPrevious(t *testing.T) {
 		InBubble(t, c.name, func(t *testing.T) {
 			f := Upgraded(t, "m1", "m2", "m3")
 			if c.at == "m1" { // from now on the reports on record stay as they are
-				f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+				f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{}))
 				synctest.Wait()
 			}
 			for _, id := range c.replaced {
@@ -210,19 +211,19 @@ func TestRollbackExcludesMemberWithoutPrevious(t *testing.T) {
 			f.Sim.Lead(cluster.MemberID(c.leader))
 			offers(f, c.offer)
 			before := f.Machines["m1"].Run()
-			_, err := f.At(c.at).Rollback(t.Context(), RollbackOptions{})
+			_, err := f.At(c.at).Rollback(t.Context(), api.RollbackOptions{})
 			no := RefusedFor(t, err, "NoPrevious")
 			for _, id := range c.replaced {
 				if !strings.Contains(no.Message, id+" runs 1.1.0, and does not keep 1.0.0") || !strings.Contains(no.Remedy, "--forget "+id) {
 					t.Errorf("%s; %s", no.Message, no.Remedy)
 				}
 			}
-			_, err = f.At(c.at).Rollback(t.Context(), RollbackOptions{Forget: append([]string{"m1"}, c.replaced...)})
+			_, err = f.At(c.at).Rollback(t.Context(), api.RollbackOptions{Forget: append([]string{"m1"}, c.replaced...)})
 			RefusedFor(t, err, map[int]string{1: "NotGone", 2: "NoPrevious"}[len(c.replaced)]) // m1 can roll back
 			if f.Machines["m1"].Run().Rev != before.Rev {
 				t.Errorf("something was written: %s", f.Machines["m1"].Transcript())
 			}
-			opt := RollbackOptions{Forget: c.replaced}
+			opt := api.RollbackOptions{Forget: c.replaced}
 			r := f.RollsBack(c.at, opt)
 			if f.Versions() != c.want || !strings.Contains(r.FinalState, "m3 stays on 1.1.0") {
 				t.Errorf("%s: %s", f.Versions(), r.FinalState)
@@ -241,11 +242,11 @@ func TestRollbackNowExcludesMemberWithoutPrevious(t *testing.T) {
 		f.Start("m1", StartOptions{PauseAfter: 2})
 		time.Sleep(time.Minute)
 		replace(f, "m3")
-		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{Now: true})
+		_, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{Now: true})
 		if no := RefusedFor(t, err, "NoPrevious"); no.Member != "m3" || f.Machines["m1"].Run().Wish != tracking.Pause {
 			t.Errorf("%v\n%s", no, f.Machines["m1"].Transcript())
 		}
-		id, err := f.At("m1").Rollback(t.Context(), RollbackOptions{Now: true, Forget: []string{"m3"}})
+		id, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{Now: true, Forget: []string{"m3"}})
 		f.Must(err)
 		awaitRunID(f, id)
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.1.0" {
@@ -280,18 +281,18 @@ func TestRollbackAmongUncheckedMembers(t *testing.T) {
 		}, "m1", "m2", "m3")
 		f.Install("1.1.0")
 		replace(f, "m3")
-		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		_, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{})
 		if no := RefusedFor(t, err, "NoPrevious"); no.Member != "m3" {
 			t.Error(no)
 		}
 		tooNew.Store(true)
-		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{Forget: []string{"m3"}})
+		_, err = f.At("m1").Rollback(t.Context(), api.RollbackOptions{Forget: []string{"m3"}})
 		f.Must(err)
 		if r := f.Ends(); r.FailedMember != "m2" || !strings.Contains(r.FinalState, "no member was changed") {
 			t.Fatal(r.FinalState)
 		}
 		both := []string{"m2", "m3"}
-		if r := f.RollsBack("m1", RollbackOptions{Forget: both}); f.Versions() != "m1 1.0.0, m2 1.1.0, m3 1.1.0" {
+		if r := f.RollsBack("m1", api.RollbackOptions{Forget: both}); f.Versions() != "m1 1.0.0, m2 1.1.0, m3 1.1.0" {
 			t.Errorf("%s: %s", f.Versions(), r.FinalState)
 		}
 	})
@@ -320,7 +321,7 @@ func TestRollbackPastAFailureAsksEverybody(t *testing.T) {
 			t.Fatal(r.FinalState)
 		}
 		f.At("m1").Reconfigure(func(c *Config) { c.PeerClient.Transport = muteWire{c.PeerClient.Transport, "m3"} })
-		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		_, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{})
 		if no := RefusedFor(t, err, "MemberUnhealthy"); no.Member != "m3" {
 			t.Error(no)
 		}

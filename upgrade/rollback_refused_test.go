@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -19,7 +20,7 @@ import (
 func TestRollbackOfNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1")
-		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		_, err := f.At("m1").Rollback(t.Context(), api.RollbackOptions{})
 		RefusedFor(t, err, "NoPrevious")
 		f.Machines["m1"].Edit = func(c *Config) {
 			c.Ready = func(context.Context) error {
@@ -34,7 +35,7 @@ func TestRollbackOfNothing(t *testing.T) {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
 		synctest.Wait()
-		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{})
+		_, err = f.At("m1").Rollback(t.Context(), api.RollbackOptions{})
 		RefusedFor(t, err, "PreviousIsRunning") // it was rolled back
 	})
 }
@@ -52,12 +53,12 @@ func TestCommitAfterAutoRollback(t *testing.T) {
 			t.Fatalf("ended %s: %s", r.Status, r.FinalState)
 		}
 		synctest.Wait()
-		no := RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished")
+		no := RefusedFor(t, f.At("m1").Commit(t.Context(), api.CommitOptions{}), "NotFinished")
 		if !strings.HasSuffix(no.Message, "failed, and all members run 1.0.0; there is nothing to commit") || !strings.Contains(no.Remedy, "unstage") {
 			t.Errorf("%s; %s", no.Message, no.Remedy)
 		}
 		f.Sim.SetHealthy("m2", false)
-		if no := RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}),
+		if no := RefusedFor(t, f.At("m1").Commit(t.Context(), api.CommitOptions{}),
 			"NotFinished"); strings.Contains(no.Message, "all members run 1.0.0") {
 			t.Errorf("m2 does not answer: %s", no.Message)
 		}
@@ -96,7 +97,7 @@ func TestClusterRollbackRefused(t *testing.T) {
 					f := Upgraded(t, "m1", "m2", "m3")
 					before := f.Machines["m1"].Run()
 					c.spoil(f, f.Machines["m3"])
-					_, err := f.At(at).Rollback(t.Context(), RollbackOptions{})
+					_, err := f.At(at).Rollback(t.Context(), api.RollbackOptions{})
 					no := RefusedFor(t, err, c.reason)
 					if no.Kind != NotReady || no.Member != "m3" || c.cause != "" && strings.Count(no.Error(), c.cause) != 1 {
 						t.Errorf("%+v", no)
@@ -115,23 +116,23 @@ func TestClusterRollbackPausedAndCancelled(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		f.Sim.Lead("m1")
 		f.Once(InState("m2", tracking.Claimed), func() {
-			if err := f.At("m3").Pause(t.Context(), PauseOptions{}); err != nil {
+			if err := f.At("m3").Pause(t.Context(), api.PauseOptions{}); err != nil {
 				t.Error(err)
 			}
 		})
-		if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := f.At("m3").Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute)
 		_, err := f.At("m1").Start(t.Context(), StartOptions{})
 		RefusedFor(t, err, "RunInProgress")
-		err = f.At("m1").Commit(t.Context(), CommitOptions{})
+		err = f.At("m1").Commit(t.Context(), api.CommitOptions{})
 		RefusedFor(t, err, "NotFinished")
 		if _, err := f.At("m1").Stage(t.Context(), strings.NewReader(string(Packed(t, "1.2.0"))),
-			StageOptions{Size: -1}); err == nil || !strings.Contains(err.Error(), "rolling back to") {
+			api.StageOptions{Size: -1}); err == nil || !strings.Contains(err.Error(), "rolling back to") {
 			t.Errorf("stage: %v", err)
 		}
-		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m1").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		f.AwaitRemoved()
@@ -140,11 +141,11 @@ func TestClusterRollbackPausedAndCancelled(t *testing.T) {
 		}
 		// With two versions running, a commit is refused. Another rollback that names the newer version undoes the
 		// cancelled one.
-		err = f.At("m1").Commit(t.Context(), CommitOptions{})
+		err = f.At("m1").Commit(t.Context(), api.CommitOptions{})
 		RefusedFor(t, err, "NotFinished")
-		_, err = f.At("m2").Rollback(t.Context(), RollbackOptions{})
+		_, err = f.At("m2").Rollback(t.Context(), api.RollbackOptions{})
 		RefusedFor(t, err, "OtherTarget")
-		if _, err := f.At("m2").Rollback(t.Context(), RollbackOptions{To: "1.1.0"}); err != nil {
+		if _, err := f.At("m2").Rollback(t.Context(), api.RollbackOptions{To: "1.1.0"}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -57,7 +59,7 @@ import (
 // names an older version that is still kept. If it has failed, Rollback continues it, like [Orchestrator.Retry]. A
 // repeated call also rolls back any member that now runs a different version, such as an excluded member that has
 // returned.
-func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
+func (o *Orchestrator) Rollback(ctx context.Context, opt api.RollbackOptions) (string, error) {
 	if opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
 			Message: "data cannot be restored while an upgrade is running: it is not known yet which copy to use",
@@ -98,7 +100,8 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 
 // admitRollback refuses a rollback that cannot begin in the state v. It reports done if the recorded run already is the
 // requested rollback.
-func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt RollbackOptions) (done bool, err error) {
+func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View,
+	opt api.RollbackOptions) (done bool, err error) {
 	run := &v.Run
 	if repeatsRollback(run, opt.To) {
 		return o.admitRepeatedRollback(ctx, v, opt)
@@ -117,7 +120,7 @@ func (o *Orchestrator) admitRollback(ctx context.Context, v *decide.View, opt Ro
 
 // repeatsRollback reports whether a request to roll back repeats run: a rollback that is in progress, or has finished
 // with the version wanted. wanted is "" if the operator has named no version.
-func repeatsRollback(run *tracking.Run, wanted string) bool {
+func repeatsRollback(run *runstate.Run, wanted string) bool {
 	if run.Kind != tracking.KindRollback {
 		return false
 	}
@@ -130,7 +133,7 @@ func repeatsRollback(run *tracking.Run, wanted string) bool {
 // admitRepeatedRollback decides on a request that repeats the rollback in v, which is in progress or has finished. An
 // error refuses the request. Without an error, done means that no new run is needed.
 func (o *Orchestrator) admitRepeatedRollback(ctx context.Context, v *decide.View,
-	opt RollbackOptions) (done bool, err error) {
+	opt api.RollbackOptions) (done bool, err error) {
 	run := &v.Run
 
 	// A repetition cannot add the restoring of data to the recorded rollback.
@@ -164,7 +167,7 @@ func (o *Orchestrator) admitRepeatedRollback(ctx context.Context, v *decide.View
 }
 
 // refuseRollbackAfterCommit returns the refusal of a rollback because run is committed.
-func refuseRollbackAfterCommit(run *tracking.Run) error {
+func refuseRollbackAfterCommit(run *runstate.Run) error {
 	return &Refusal{Kind: Conflict, Reason: reasons.Committed,
 		Message: fmt.Sprintf("the upgrade was committed%s at %s; no member keeps the previous binary",
 			decide.By(run.CommittedBy), run.Committed.Format(time.RFC3339)),
@@ -173,7 +176,7 @@ func refuseRollbackAfterCommit(run *tracking.Run) error {
 
 // endHeldRollback cancels a rollback that an alarm has paused, if opt.To names the version that this rollback was
 // leaving.
-func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions) error {
+func (o *Orchestrator) endHeldRollback(ctx context.Context, opt api.RollbackOptions) error {
 	if opt.To == "" {
 		return nil
 	}
@@ -183,7 +186,7 @@ func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions)
 		return err
 	}
 
-	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	return o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		// If the recorded run goes from a version to the same one, naming that version repeats the run.
 		reverses := opt.To == v.Run.From && opt.To != v.Run.Archive.Version
 		if !v.HeldRollback() || !reverses {
@@ -200,7 +203,7 @@ func (o *Orchestrator) endHeldRollback(ctx context.Context, opt RollbackOptions)
 }
 
 // refuseCancelling returns the refusal for a request that must wait until r has been cancelled.
-func refuseCancelling(r *tracking.Run) *Refusal {
+func refuseCancelling(r *runstate.Run) *Refusal {
 	no := &Refusal{Kind: Conflict, Reason: reasons.Cancelling,
 		Message: fmt.Sprintf("run %s is being cancelled%s", r.ID, decide.By(r.CancelledBy)),
 		Remedy:  "wait until it is removed, and then try again"}
@@ -212,13 +215,13 @@ func refuseCancelling(r *tracking.Run) *Refusal {
 }
 
 // newRollbackRun returns the initial run for a rollback from the state v: its versions, and the run that it undoes.
-func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
+func (o *Orchestrator) newRollbackRun(v *decide.View) runstate.Run {
 	targetVersion := v.RollbackPlan().To
 	undoneVersion := v.VersionUndoneBy(targetVersion)
-	run := tracking.Run{
+	run := runstate.Run{
 		Kind:    tracking.KindRollback,
 		From:    undoneVersion,
-		Archive: tracking.Archive{Product: o.started.Identity.Product, Version: targetVersion},
+		Archive: runstate.Archive{Product: o.started.Identity.Product, Version: targetVersion},
 	}
 
 	if recordedRunInstalled(v, undoneVersion, targetVersion) {

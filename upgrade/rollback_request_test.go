@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -54,7 +55,7 @@ func TestRollbackChecksTheBinary(t *testing.T) {
 		defer p.Dies()
 		synctest.Wait() // wait until it is idle before damaging its files
 		spoil(p, m)
-		_, err := p.Rollback(t.Context(), RollbackOptions{})
+		_, err := p.Rollback(t.Context(), api.RollbackOptions{})
 		return err
 	}
 	InBubble(t, "does not start", func(t *testing.T) {
@@ -93,7 +94,7 @@ func TestRollbackChecksTheBinary(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		_, err := p.Rollback(t.Context(), RollbackOptions{})
+		_, err := p.Rollback(t.Context(), api.RollbackOptions{})
 		if RefusedFor(t, err, "DataNotReadable"); !errors.Is(err, broken) || !strings.Contains(err.Error(), "for 1.0.0") {
 			t.Error(err)
 		}

@@ -1,6 +1,10 @@
 package upgrade
 
-import "context"
+import (
+	"context"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
 
 // Restart begins a rolling restart and returns its ID. The members restart their current binary one at a time, the
 // leader last, for example to load a changed configuration file or a renewed certificate. Status.RollingRestart shows
@@ -26,7 +30,7 @@ import "context"
 //	Downgrade           with opt.Installed: this member's file is older; DataNotReadable if it cannot use the data
 //	EarlierVersion      a member does not support rolling restarts, or an option
 //	PrerequisiteFailed  this member could not start again; the others check that in their turn
-func (o *Orchestrator) Restart(ctx context.Context, opt RestartOptions) (string, error) {
+func (o *Orchestrator) Restart(ctx context.Context, opt api.RestartOptions) (string, error) {
 	return o.rolling.Begin(ctx, runID(), opt)
 }
 
@@ -49,6 +53,6 @@ func (o *Orchestrator) Restart(ctx context.Context, opt RestartOptions) (string,
 //	PrerequisiteFailed        the member could not start again
 //	RestartFailed, Cancelled  a drain or restart has ended so while the caller waited; see opt.Follows
 //	DrainLost                 another drained member was evicted before it returned
-func (o *Orchestrator) Drain(ctx context.Context, opt DrainOptions) error {
+func (o *Orchestrator) Drain(ctx context.Context, opt api.DrainOptions) error {
 	return o.rolling.Drain(ctx, runID(), opt)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -32,7 +33,7 @@ func TestSkippedToTheEnd(t *testing.T) {
 			}
 			p := f.At("m2")
 			if _, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))),
-				StageOptions{Size: -1, Skip: c.stage}); err != nil {
+				api.StageOptions{Size: -1, Skip: c.stage}); err != nil {
 				t.Fatal(err)
 			}
 			_, err := p.Start(t.Context(), StartOptions{})
@@ -61,12 +62,12 @@ func TestCheckOfWhatIsStaged(t *testing.T) {
 		}
 		p := m.Boot()
 		defer p.End()
-		opt := StageOptions{Size: -1, Skip: []string{"restart-method"}}
+		opt := api.StageOptions{Size: -1, Skip: []string{"restart-method"}}
 		if _, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), opt); err != nil {
 			t.Fatal(err)
 		}
-		c, err := p.Check(t.Context(), CheckOptions{})
-		if k := CheckOf(c.Checks, "m1", "restart-method"); err != nil || !c.Ready || k.Result != Skipped {
+		c, err := p.Check(t.Context(), api.CheckOptions{})
+		if k := CheckOf(c.Checks, "m1", "restart-method"); err != nil || !c.Ready || k.Result != api.Skipped {
 			t.Errorf("%v, ready %v, %+v", err, c.Ready, k)
 		}
 		opt.Skip = []string{"dir-writable"}

@@ -35,7 +35,7 @@ type onTrial struct{}
 
 func (onTrial) Snapshot() upgrade.Snapshot {
 	return upgrade.Snapshot{
-		Version: "1.1.0", Run: tracking.Run{Status: tracking.Working},
+		Version: "1.1.0", Run: upgrade.SnapshotRun{Status: tracking.Working},
 		PutBack: time.Date(2026, 12, 20, 12, 30, 0, 0, time.UTC),
 	}
 }

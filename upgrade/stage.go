@@ -10,7 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
@@ -51,29 +53,29 @@ import (
 //
 // A fleet may need the archive of its target or rollback target, although a member would refuse it as a downgrade.
 // Stage accepts such an archive if it is signed, and stores it without staging it: see [api.Staged.Stored].
-func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
+func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt api.StageOptions) (api.Staged, error) {
 	if err := o.life.AwaitRunning(); err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 
 	defer o.record.Wake()
 	upload, err := o.staging.BeginUpload(body, opt)
 	if err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 	defer upload.End()
 
 	// The recorded run may block the upload, or already have this archive.
 	view, err := o.observe(ctx)
 	if err != nil {
-		return Staged{}, record.Unavailable(err)
+		return api.Staged{}, record.Unavailable(err)
 	}
 	already, err := o.admitUpload(ctx, view, upload, opt)
 	if err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 	if already != nil {
 		return *already, nil
@@ -82,24 +84,24 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	// Check the members and this machine before the archive is stored.
 	o.peers.Libraries(ctx, &view, opt.Forget)
 	if err := view.CheckExcludable(opt.Forget); err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 	view = view.Without(opt.Forget)
 	neededBytes, err := upload.Needs()
 	if err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 	if err := o.peers.RequireAnswer(ctx, view, neededBytes); err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 	var noReleaseYet archive.Verified
 	if err := o.checker.ForUpload(ctx, noReleaseYet, opt.Skip); err != nil {
-		return Staged{}, suggestOtherMember(&view, err)
+		return api.Staged{}, suggestOtherMember(&view, err)
 	}
 
 	digest, err := upload.Store(ctx, &view.Run)
 	if err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 	return o.stageStored(ctx, view, upload, digest, opt)
 }
@@ -107,7 +109,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 // stageStored verifies and stages an upload that is in the local store under digest. It deletes the local archive again
 // unless a run needs it.
 func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *staging.Upload, digest archive.Digest,
-	opt StageOptions) (Staged, error) {
+	opt api.StageOptions) (api.Staged, error) {
 	// An upload may be a supply: an older archive that fleet members need to catch up or roll back.
 	supply, verifyErr := upload.VerifySupply(ctx, &v)
 
@@ -120,11 +122,11 @@ func (o *Orchestrator) stageStored(ctx context.Context, v decide.View, upload *s
 	if supply != nil {
 		err := o.fleet.Supply(ctx, staging.Describe(digest, *supply), opt.By)
 		o.deleteUnstagedUpload(ctx, upload)
-		return Staged{Release: *supply, Stored: true}, suggestOtherMember(&v, err)
+		return api.Staged{Release: *supply, Stored: true}, suggestOtherMember(&v, err)
 	}
 	if verifyErr != nil { // the upload is a supply, but an invalid one
 		o.deleteUnstagedUpload(ctx, upload)
-		return Staged{}, suggestOtherMember(&v, verifyErr)
+		return api.Staged{}, suggestOtherMember(&v, verifyErr)
 	}
 
 	// The upload is no supply, so it is staged for an upgrade.
@@ -162,7 +164,7 @@ func suggestOtherMember(v *decide.View, err error) error {
 
 // stageAgain handles a repeated upload of the archive in v. It waits until the members have that archive, and returns
 // its description.
-func (o *Orchestrator) stageAgain(ctx context.Context, v *decide.View, opt StageOptions) (*Staged, error) {
+func (o *Orchestrator) stageAgain(ctx context.Context, v *decide.View, opt api.StageOptions) (*api.Staged, error) {
 	run := &v.Run
 	started := run.Status == tracking.Working
 
@@ -188,12 +190,12 @@ func (o *Orchestrator) stageAgain(ctx context.Context, v *decide.View, opt Stage
 			return nil, err
 		}
 	}
-	return &Staged{Run: run.ID, Release: verified.Release(), Already: true, FetchByWave: downloadsDeferred}, nil
+	return &api.Staged{Run: run.ID, Release: verified.Release(), Already: true, FetchByWave: downloadsDeferred}, nil
 }
 
 // installed describes the archive with digest d if an upgrade to it has finished and every member runs it, so that
 // nothing is left to stage. Otherwise it returns nil.
-func (o *Orchestrator) installed(ctx context.Context, v *decide.View, d archive.Digest) *Staged {
+func (o *Orchestrator) installed(ctx context.Context, v *decide.View, d archive.Digest) *api.Staged {
 	if d == "" || string(d) != v.Run.Archive.Digest {
 		return nil
 	}
@@ -205,7 +207,7 @@ func (o *Orchestrator) installed(ctx context.Context, v *decide.View, d archive.
 	if err != nil {
 		return nil // the upload replaces the lost archive
 	}
-	return &Staged{Run: v.Run.ID, Release: rel.Release(), Already: true}
+	return &api.Staged{Run: v.Run.ID, Release: rel.Release(), Already: true}
 }
 
 // MaxArchive returns the size in bytes of the largest archive that [Orchestrator.Stage] accepts. See
@@ -215,22 +217,22 @@ func (o *Orchestrator) MaxArchive() int64 { return cmp.Or(o.c.MaxArchive, archiv
 // publish verifies the upload with digest d, writes a new run for it to the record, and waits until every member has
 // the archive. No member unpacks it unless all members in v have enough free space.
 func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *staging.Upload, d archive.Digest,
-	opt StageOptions) (Staged, error) {
+	opt api.StageOptions) (api.Staged, error) {
 	requireSpace := func(ctx context.Context, need int64) error { return o.peers.RequireSpace(ctx, &v, need) }
 	verified, err := upload.Verify(ctx, requireSpace)
 	if err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 	release := verified.Release()
 	if err := o.checker.ForUpload(ctx, verified, opt.Skip); err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 
 	// Write the new run. The record may have changed during the upload.
 	id := runID()
 	var byWave bool
 	var members []cluster.Member
-	err = o.update(ctx, func(current decide.View) (*tracking.Run, error) {
+	err = o.update(ctx, func(current decide.View) (*runstate.Run, error) {
 		if err := o.makeWayForUpload(ctx, &current, d, opt); err != nil {
 			return nil, err
 		}
@@ -238,9 +240,9 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 		run := o.newStagingRun(&current, id, staging.Describe(d, release), opt)
 		byWave = opt.FetchByWave && current.Fleet
 		if byWave {
-			run.Fetch = tracking.Fetch{Of: id}
+			run.Fetch = runstate.Fetch{Of: id}
 		}
-		run.SetNote(tracking.RunNote{Of: id, By: opt.By, Note: opt.Note})
+		run.SetNote(runstate.RunNote{Of: id, By: opt.By, Note: opt.Note})
 		run.Add(current.Now, o.self, "archive.verified",
 			fmt.Sprintf("%s, %d bytes, received%s", decide.Title(run.Archive), release.Size, decide.By(opt.By)))
 
@@ -249,7 +251,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 		return &run, nil
 	})
 	if err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 
 	// The members fetch the archive once they have seen the run.
@@ -258,15 +260,15 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 		o.c.Logger.Warn("cannot delete an earlier archive", "error", err)
 	}
 	if err := o.awaitStaged(ctx, id); err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
-	return Staged{Run: id, Release: release, FetchByWave: byWave}, nil
+	return api.Staged{Run: id, Release: release, FetchByWave: byWave}, nil
 }
 
 // newStagingRun returns the run that stages an uploaded archive, and replaces the run in v.
-func (o *Orchestrator) newStagingRun(v *decide.View, id string, uploaded tracking.Archive,
-	opt StageOptions) tracking.Run {
-	return tracking.Run{
+func (o *Orchestrator) newStagingRun(v *decide.View, id string, uploaded runstate.Archive,
+	opt api.StageOptions) runstate.Run {
+	return runstate.Run{
 		ID:        id,
 		Kind:      tracking.KindUpgrade,
 		Status:    tracking.Staging,
@@ -296,7 +298,7 @@ func (o *Orchestrator) awaitStaged(ctx context.Context, id string) error {
 
 	// A member lacks the space. An archive is staged on every member or on none, so the run has to be removed.
 	stagedMeanwhile := false
-	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	err = o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		// The run may have been replaced or have left the staging state meanwhile. Then there is nothing to remove.
 		if v.Run.ID != id || v.Run.Status != tracking.Staging {
 			stagedMeanwhile = v.Run.ID == id && v.Run.Status == tracking.Staged

@@ -7,7 +7,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -16,7 +18,7 @@ import (
 // admitUpload decides whether an upload may proceed in the state v. It returns nil, nil if so, and a refusal if the
 // recorded run blocks the upload. If the members already have the archive, it returns the archive's description.
 func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *staging.Upload,
-	opt StageOptions) (*Staged, error) {
+	opt api.StageOptions) (*api.Staged, error) {
 	run := &v.Run
 	if run.GoesBack() {
 		return nil, refuseCancelling(run)
@@ -35,7 +37,7 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 // admitUploadOverArchive decides on an upload while the run in v is staging, staged or in progress. It returns nil, nil
 // if the upload may replace that run, the archive's description if it repeats the run's own, and otherwise a refusal.
 func (o *Orchestrator) admitUploadOverArchive(ctx context.Context, v *decide.View, upload *staging.Upload,
-	opt StageOptions) (*Staged, error) {
+	opt api.StageOptions) (*api.Staged, error) {
 	run := &v.Run
 	mayDiffer := string(opt.Digest) != run.Archive.Digest // also if the client has declared no digest
 
@@ -56,7 +58,7 @@ func (o *Orchestrator) admitUploadOverArchive(ctx context.Context, v *decide.Vie
 
 // admitRepeatedUpload returns the description of the archive in v if upload repeats it, and refuses any other upload.
 func (o *Orchestrator) admitRepeatedUpload(ctx context.Context, v *decide.View, upload *staging.Upload,
-	opt StageOptions) (*Staged, error) {
+	opt api.StageOptions) (*api.Staged, error) {
 	held := v.Run.Archive
 	digest := opt.Digest
 	if digest == "" { // hash the body to find out whether it is the same archive
@@ -72,12 +74,12 @@ func (o *Orchestrator) admitRepeatedUpload(ctx context.Context, v *decide.View, 
 }
 
 // holdsArchive reports whether run is staging, staged or in progress, so that another upload cannot simply replace it.
-func holdsArchive(run *tracking.Run) bool {
+func holdsArchive(run *runstate.Run) bool {
 	return run.Status == tracking.Staging || run.Status == tracking.Staged || run.Status == tracking.Working
 }
 
 // refuseDuringRun returns the refusal for an upload during run. activity says what the run does with its version.
-func refuseDuringRun(run *tracking.Run, activity string) error {
+func refuseDuringRun(run *runstate.Run, activity string) error {
 	return &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 		Message: fmt.Sprintf("run %s is %s %s", run.ID, activity, decide.Title(run.Archive)),
 		Remedy:  "wait until it has ended, or cancel it"}
@@ -86,14 +88,15 @@ func refuseDuringRun(run *tracking.Run, activity string) error {
 // replaces reports whether an upload may replace the staged run r. run is the ID that the operator has asked to
 // replace; r must have that ID, and be neither started nor cancelled. The later compare-and-swap guards against a
 // concurrent start.
-func replaces(run string, r *tracking.Run) bool {
+func replaces(run string, r *runstate.Run) bool {
 	named := run != "" && run == r.ID
 	return named && r.Status == tracking.Staged && r.Wish != tracking.Cancel
 }
 
 // makeWayForUpload returns nil if a run for the archive with digest d may replace the recorded run in v, and otherwise
 // a refusal. If the recorded run has to end first, makeWayForUpload ends it and returns record.ErrRetry.
-func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d archive.Digest, opt StageOptions) error {
+func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d archive.Digest,
+	opt api.StageOptions) error {
 	run := &v.Run
 	if run.Restart.InProgress() { // a rolling restart or a drain has to end first
 		return v.Restarting()

@@ -7,19 +7,20 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
 
 // StageAndStart upgrades a standalone server in a single call, which combines [Orchestrator.Stage] and
 // [Orchestrator.Start]. If the start fails, an archive that this call has staged is removed again. It is refused in a
 // cluster of several members.
-func (o *Orchestrator) StageAndStart(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
+func (o *Orchestrator) StageAndStart(ctx context.Context, body io.Reader, opt api.StageOptions) (api.Staged, error) {
 	members, err := o.c.Cluster.Members(ctx)
 	if err != nil {
-		return Staged{}, record.Unavailable(err)
+		return api.Staged{}, record.Unavailable(err)
 	}
 	if err := requireStandalone(members); err != nil {
-		return Staged{}, err
+		return api.Staged{}, err
 	}
 
 	staged, err := o.Stage(ctx, body, opt)
@@ -34,11 +35,11 @@ func (o *Orchestrator) StageAndStart(ctx context.Context, body io.Reader, opt St
 
 	// The start has failed, so remove the archive. One that was already staged before this call stays.
 	if !staged.Already {
-		if err := o.Unstage(context.WithoutCancel(ctx), UnstageOptions{By: opt.By}); err != nil {
+		if err := o.Unstage(context.WithoutCancel(ctx), api.UnstageOptions{By: opt.By}); err != nil {
 			o.c.Logger.Warn("cannot unstage an archive that could not be started", "error", err)
 		}
 	}
-	return Staged{}, startErr
+	return api.Staged{}, startErr
 }
 
 // requireStandalone refuses the single-call upgrade unless the cluster has exactly one member.

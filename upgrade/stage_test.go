@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -27,7 +29,7 @@ func TestRefusals(t *testing.T) {
 		if _, err := p.Start(ctx, StartOptions{}); err != nil {
 			WantRefusal(t, err, NotFound, "NothingStaged")
 		}
-		WantRefusal(t, p.Unstage(ctx, UnstageOptions{}), NotFound, "NothingStaged")
+		WantRefusal(t, p.Unstage(ctx, api.UnstageOptions{}), NotFound, "NothingStaged")
 		empty := func(what string) {
 			t.Helper()
 			for info := range m.Blobs.List(ctx) {
@@ -37,26 +39,26 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("%s: status %q", what, m.Run().Status)
 			}
 		}
-		_, err := p.Stage(ctx, strings.NewReader("hello"), StageOptions{Size: -1})
+		_, err := p.Stage(ctx, strings.NewReader("hello"), api.StageOptions{Size: -1})
 		WantRefusal(t, err, Invalid, archive.NotAnArchive)
 		empty("not an archive")
 		good := string(Packed(t, "1.1.0"))
-		_, err = p.Stage(ctx, strings.NewReader(good[:len(good)/2]), StageOptions{Size: int64(len(good))})
+		_, err = p.Stage(ctx, strings.NewReader(good[:len(good)/2]), api.StageOptions{Size: int64(len(good))})
 		WantRefusal(t, err, Short, "BodyEndedEarly")
 		empty("short")
-		_, err = p.Stage(ctx, strings.NewReader(good), StageOptions{Size: -1, Digest: archive.DigestOf([]byte("x"))})
+		_, err = p.Stage(ctx, strings.NewReader(good), api.StageOptions{Size: -1, Digest: archive.DigestOf([]byte("x"))})
 		WantRefusal(t, err, Invalid, "DigestMismatch")
 		empty("other digest")
-		_, err = p.Stage(ctx, strings.NewReader(good), StageOptions{Size: 1 << 40})
+		_, err = p.Stage(ctx, strings.NewReader(good), api.StageOptions{Size: 1 << 40})
 		WantRefusal(t, err, TooLarge, "ArchiveTooLarge")
-		_, err = p.Stage(ctx, io.MultiReader(strings.NewReader(good[:100]), brokenReader{fmt.Errorf("write: %w", syscall.ENOSPC)}), StageOptions{Size: -1})
+		_, err = p.Stage(ctx, io.MultiReader(strings.NewReader(good[:100]), brokenReader{fmt.Errorf("write: %w", syscall.ENOSPC)}), api.StageOptions{Size: -1})
 		WantRefusal(t, err, NoSpace, "StoreFull")
 		empty("no space")
 
 		Stage(t, p, "1.1.0")
-		_, err = p.Stage(ctx, strings.NewReader(string(Packed(t, "1.2.0"))), StageOptions{Size: -1})
+		_, err = p.Stage(ctx, strings.NewReader(string(Packed(t, "1.2.0"))), api.StageOptions{Size: -1})
 		WantRefusal(t, err, Conflict, "AlreadyStaged")
-		st, err := p.Stage(ctx, strings.NewReader(good), StageOptions{Size: -1})
+		st, err := p.Stage(ctx, strings.NewReader(good), api.StageOptions{Size: -1})
 		if err != nil || !st.Already || st.Release.Manifest.Version != "1.1.0" {
 			t.Errorf("the same again: %+v, %v", st, err)
 		}
@@ -65,15 +67,15 @@ func TestRefusals(t *testing.T) {
 		_, err = p.Start(ctx, StartOptions{Skip: []string{"binary-path"}})
 		WantRefusal(t, err, Invalid, "CheckNotSkippable")
 
-		if err := p.Unstage(ctx, UnstageOptions{}); err != nil {
+		if err := p.Unstage(ctx, api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		empty("unstaged")
-		if err := p.Unstage(ctx, UnstageOptions{}); err != nil {
+		if err := p.Unstage(ctx, api.UnstageOptions{}); err != nil {
 			t.Errorf("a repeated unstage: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
-		WantRefusal(t, p.Unstage(ctx, UnstageOptions{}), NotFound, "NothingStaged")
+		WantRefusal(t, p.Unstage(ctx, api.UnstageOptions{}), NotFound, "NothingStaged")
 	})
 }
 
@@ -94,8 +96,8 @@ func TestWhileWorking(t *testing.T) {
 				return func() {}, nil
 			}
 		})
-		p.Until(t.Context(), func(r tracking.Run) bool { return r.Turn("m1") != nil && r.Turn("m1").State == tracking.Restarting })
-		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.2.0"))), StageOptions{Size: -1})
+		p.Until(t.Context(), func(r runstate.Run) bool { return r.Turn("m1") != nil && r.Turn("m1").State == tracking.Restarting })
+		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.2.0"))), api.StageOptions{Size: -1})
 		WantRefusal(t, err, Conflict, "RunInProgress")
 		run, err := p.Start(t.Context(), StartOptions{})
 		if r, _ := p.Record(t.Context()); err != nil || run != r.ID {
@@ -120,7 +122,7 @@ func TestProbeRefuses(t *testing.T) {
 				p := m.Boot()
 				defer p.End()
 				if _, err := p.Stage(t.Context(), strings.NewReader(string(PackedAs(t, "1.1.0", c.script))),
-					StageOptions{Size: -1}); err != nil {
+					api.StageOptions{Size: -1}); err != nil {
 					t.Fatal(err)
 				}
 				_, err := p.Start(t.Context(), StartOptions{})
@@ -147,7 +149,7 @@ func TestTrustMovesOn(t *testing.T) {
 		if err := p.EditJournal(func(j *journal.Journal) { j.Floor, j.Signed = 5, true }); err != nil {
 			t.Fatal(err)
 		}
-		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
+		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), api.StageOptions{Size: -1})
 		no := WantRefusal(t, err, Untrusted, archive.NoKeys)
 		t.Log(no.Message)
 		p.End()
@@ -167,7 +169,7 @@ func TestUnstagedWhileStarting(t *testing.T) {
 		Stage(t, p, "1.1.0")
 		remove = func() {
 			remove = func() {}
-			if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
+			if err := p.Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -186,7 +188,7 @@ func TestStageReplaces(t *testing.T) {
 		Stage(t, p, "1.1.0")
 		first := m.Run()
 		next := string(Packed(t, "1.2.0"))
-		o := StageOptions{Size: int64(len(next)), Digest: archive.DigestOf([]byte(next)), Replace: "another"}
+		o := api.StageOptions{Size: int64(len(next)), Digest: archive.DigestOf([]byte(next)), Replace: "another"}
 		_, err := p.Stage(ctx, strings.NewReader(next), o)
 		WantRefusal(t, err, Conflict, "AlreadyStaged")
 		o.Replace = first.ID
@@ -200,7 +202,7 @@ func TestStageReplaces(t *testing.T) {
 
 		// It is started while the upload that would replace it is read.
 		last := string(Packed(t, "1.3.0"))
-		o = StageOptions{Size: int64(len(last)), Digest: archive.DigestOf([]byte(last)), Replace: st.Run}
+		o = api.StageOptions{Size: int64(len(last)), Digest: archive.DigestOf([]byte(last)), Replace: st.Run}
 		started := false
 		_, err = p.Stage(ctx, readerFunc(func(b []byte) (int, error) {
 			if !started {

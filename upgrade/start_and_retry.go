@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -50,7 +51,7 @@ func (o *Orchestrator) admitStart(ctx context.Context, v decide.View, opt StartO
 			return false, err
 		}
 		if len(opt.Forget) > 0 { // a repeated request may exclude more members
-			return true, o.exclude(ctx, v, RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
+			return true, o.exclude(ctx, v, api.RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
 		}
 		return true, nil
 
@@ -74,7 +75,7 @@ func (o *Orchestrator) admitStart(ctx context.Context, v decide.View, opt StartO
 //
 // With opt.Forget, Retry may also be called during a run, which then stops waiting for those members. If one of them
 // died during its turn, the run ends; call Retry again to continue without it.
-func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, error) {
+func (o *Orchestrator) Retry(ctx context.Context, opt api.RetryOptions) (string, error) {
 	request := decide.Launch{
 		StartOptions: StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage},
 		Forget:       opt.Forget,

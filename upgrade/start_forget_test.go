@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -33,7 +34,7 @@ func TestClusterStartsWithoutTheDead(t *testing.T) {
 		synctest.Wait()
 		text := Packed(t, "1.1.0")
 		upload := func(forget ...string) error {
-			_, err := f.At("m1").Stage(t.Context(), strings.NewReader(string(text)), StageOptions{By: "jane", Size: -1, Forget: forget})
+			_, err := f.At("m1").Stage(t.Context(), strings.NewReader(string(text)), api.StageOptions{By: "jane", Size: -1, Forget: forget})
 			return err
 		}
 		err := upload()
@@ -44,7 +45,7 @@ func TestClusterStartsWithoutTheDead(t *testing.T) {
 		WantRefusal(t, upload("m4"), Conflict, "NotGone")
 		WantRefusal(t, upload("m9"), Invalid, "NoSuchMember")
 		for _, forget := range [][]string{nil, {"m5"}} {
-			r, err := f.At("m2").Check(t.Context(), CheckOptions{Head: headIn(t, text), Forget: forget})
+			r, err := f.At("m2").Check(t.Context(), api.CheckOptions{Head: headIn(t, text), Forget: forget})
 			if err != nil || r.Ready != (forget != nil) {
 				t.Errorf("without %s: ready %v, %v\n%+v", forget, r.Ready, err, r.Checks)
 			}
@@ -101,7 +102,7 @@ func TestClusterPausesAfter(t *testing.T) {
 			t.Errorf("%+v, %v", s.Paused, err)
 		}
 		f.TranscriptHas("run.paused", "paused after 1 member")
-		if err := f.At("m3").Resume(t.Context(), PauseOptions{}); err != nil {
+		if err := f.At("m3").Resume(t.Context(), api.PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {

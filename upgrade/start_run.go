@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -41,7 +42,7 @@ func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, admit 
 	}
 
 	launcher := &launcher{o: o, admit: admit, unseenDeadline: time.Now().Add(peer.UnseenFor)}
-	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
+	err := o.update(ctx, func(v decide.View) (*runstate.Run, error) {
 		// An attempt adjusts its own copy of the request, so the next one starts afresh if a drain has ended meanwhile.
 		return launcher.attempt(ctx, v, request)
 	})
@@ -81,7 +82,7 @@ type launchResult struct {
 }
 
 // attempt returns the run with which request begins in the state v, or nil if there is nothing to write.
-func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
+func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.Launch) (*runstate.Run, error) {
 	l.result = launchResult{}
 	v.NamedTarget = request.To
 
@@ -102,7 +103,7 @@ func (l *launcher) attempt(ctx context.Context, v decide.View, request decide.La
 }
 
 // attemptUpgrade returns the run that starts or retries an upgrade in the state v, or nil if there is nothing to write.
-func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
+func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request decide.Launch) (*runstate.Run, error) {
 	if done, err := l.admit(v); done || err != nil {
 		l.result.existingID = v.Run.ID
 		return nil, err
@@ -144,7 +145,7 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 
 // attemptRollback returns the run that starts or retries a rollback in the state v, or nil if there is nothing to
 // write.
-func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request decide.Launch) (*tracking.Run, error) {
+func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request decide.Launch) (*runstate.Run, error) {
 	// Ask the members for their versions first, because admit derives the target of the rollback from them.
 	reports := l.o.askVersions(ctx, &v)
 	if done, err := l.admit(v); done || err != nil {
@@ -220,7 +221,7 @@ const unseenRetry = peer.UnseenFor / 24
 
 // begin plans and checks the requested run, and returns it in the Working state for the caller to write. The run holds
 // all options of the request, so a single write stores them, and concurrent requests cannot mix their options.
-func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decide.Launch) (tracking.Run, error) {
+func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decide.Launch) (runstate.Run, error) {
 	run, release, err := o.newRun(ctx, v, *request)
 	if err != nil {
 		return run, err
@@ -260,7 +261,7 @@ func (o *Orchestrator) completeRequest(request *decide.Launch, failed *tracking.
 }
 
 // runHasChanged reports whether the record is known to have another run or status than seen.
-func (o *Orchestrator) runHasChanged(ctx context.Context, seen *tracking.Run) bool {
+func (o *Orchestrator) runHasChanged(ctx context.Context, seen *runstate.Run) bool {
 	current, err := o.record.Run(ctx)
 	if err != nil {
 		return false

@@ -7,10 +7,13 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -73,22 +76,22 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 }
 
 // ownSetback returns the part of this member's report that shows its last automatic rollback.
-func (o *Orchestrator) ownSetback() PeerReport {
-	return PeerReport{Version: o.started.Identity.Version, Setback: o.bake.Setback()}
+func (o *Orchestrator) ownSetback() peerapi.Report {
+	return peerapi.Report{Version: o.started.Identity.Version, Setback: o.bake.Setback()}
 }
 
 // releaseExcused reports whether run has failed through a rollback for which the release is not blamed, and no other
 // member blames it either. answers holds the reports of the other members.
-func (o *Orchestrator) releaseExcused(run *tracking.Run, answers map[string]PeerReport) bool {
+func (o *Orchestrator) releaseExcused(run *runstate.Run, answers map[string]peerapi.Report) bool {
 	if run.Status != tracking.Failed || run.Reason != reasons.PutBack {
 		return false
 	}
-	reports := map[string]PeerReport{}
+	reports := map[string]peerapi.Report{}
 	maps.Copy(reports, answers)
 	reports[o.self] = o.localReport()
 
 	version := run.Archive.Version
-	excuses := func(r PeerReport) bool { return r.Setback.Excused && r.Setback.Version == version }
+	excuses := func(r peerapi.Report) bool { return r.Setback.Excused && r.Setback.Version == version }
 	for _, report := range reports {
 		if slices.Contains(report.Failed, version) && !excuses(report) {
 			return false
@@ -101,7 +104,7 @@ func (o *Orchestrator) releaseExcused(run *tracking.Run, answers map[string]Peer
 func (o *Orchestrator) runStatus(v *decide.View) Status {
 	run := &v.Run
 	status := Status{
-		Schema:         StatusSchema,
+		Schema:         api.StatusSchema,
 		ObservedAt:     v.Now,
 		ObservedBy:     o.self,
 		Revision:       run.Rev,
@@ -112,7 +115,7 @@ func (o *Orchestrator) runStatus(v *decide.View) Status {
 		Versions:       map[string]int{},
 		Members:        []StatusMember{},
 		Paused:         decide.Paused(run),
-		Transcript:     StatusTranscript{Total: run.Lines, Lines: append([]tracking.Line{}, run.Log...)},
+		Transcript:     api.StatusTranscript{Total: run.Lines, Lines: append([]tracking.Line{}, run.Log...)},
 		ProgramPath:    o.started.Program.Path,
 		MaxArchive:     o.MaxArchive(),
 		RollingRestart: run.Restart,
@@ -141,14 +144,14 @@ func (o *Orchestrator) runStatus(v *decide.View) Status {
 		}
 	}
 	if run.Leader != "" {
-		status.Leader = &StatusLeader{Member: run.Leader, Takeover: run.Takeover}
+		status.Leader = &api.StatusLeader{Member: run.Leader, Takeover: run.Takeover}
 	}
 	return status
 }
 
 // lastRestart returns what the restart method has measured of the restart that began this process. It returns nil if
 // there is no measurement, or if this process has not reported the result of a turn in the run of v.
-func (o *Orchestrator) lastRestart(v *decide.View) *RestartReport {
+func (o *Orchestrator) lastRestart(v *decide.View) *api.RestartReport {
 	hadTurn := v.TurnResult(o.self) != nil && v.Reports[o.self].Boot == v.Boot
 	if !hadTurn || o.c.Restart.Last == nil {
 		return nil
@@ -158,13 +161,13 @@ func (o *Orchestrator) lastRestart(v *decide.View) *RestartReport {
 	if last == (restart.Report{}) {
 		return nil
 	}
-	return &RestartReport{Waited: last.Waited, Away: last.Paused, Cut: last.Cut, Retired: last.Retired}
+	return &api.RestartReport{Waited: last.Waited, Away: last.Paused, Cut: last.Cut, Retired: last.Retired}
 }
 
 // localWait returns, for the status and notifications, an obstacle that this member cannot write to the shared record:
 // its control loop hangs, or it lacks disk space or file descriptors (shortage) during the run r. It returns nil if
 // there is none.
-func localWait(life *lifecycle.State, shortage *tracking.Waiting, r *tracking.Run) *tracking.Waiting {
+func localWait(life *lifecycle.State, shortage *tracking.Waiting, r *runstate.Run) *tracking.Waiting {
 	if stall, since := life.Stalled(); stall != nil {
 		return &tracking.Waiting{
 			Reason:  stall.Reason,
@@ -184,7 +187,7 @@ func localWait(life *lifecycle.State, shortage *tracking.Waiting, r *tracking.Ru
 }
 
 // wasCancelled reports whether r has ended because an operator cancelled it.
-func wasCancelled(r *tracking.Run) bool {
+func wasCancelled(r *runstate.Run) bool {
 	e, ended := r.Ending()
 	return ended && e.Result == tracking.EndCancelled
 }

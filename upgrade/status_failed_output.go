@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // maxOutputs is the number of failed members whose output a Status includes.
@@ -15,7 +16,7 @@ const maxOutputs = 3
 // addOutputs sets Output, the last lines from a failed binary, for up to maxOutputs failed members, beginning with the
 // one that failed the run. members must be in the order of v.Members.
 func (o *Orchestrator) addOutputs(ctx context.Context, v *decide.View, members []StatusMember,
-	peerReports map[string]PeerReport) {
+	peerReports map[string]peerapi.Report) {
 	failed := failedMembersInOrder(v, members)
 	if len(failed) == 0 || v.Run.Status == tracking.None {
 		return

@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // memberStatus describes v.Members[i]. Details of another member come from its report in poll, and those of this member
@@ -50,7 +51,7 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 
 // addDataAndObservation sets the state of member's data, bake time and observation. Outside a run, this member reads
 // its own directly. In all other cases, they come from the member's polled report.
-func (o *Orchestrator) addDataAndObservation(v *decide.View, member *StatusMember, report *PeerReport) {
+func (o *Orchestrator) addDataAndObservation(v *decide.View, member *StatusMember, report *peerapi.Report) {
 	if member.ID == o.self && v.Run.Status != tracking.Working {
 		member.Data = o.data.Status()
 		member.Bake = o.bake.Status()
@@ -80,7 +81,7 @@ func (o *Orchestrator) addOwnDetails(ctx context.Context, v *decide.View, member
 }
 
 // addReportedDetails adds the state from another member's report to member, which describes it in the state v.
-func addReportedDetails(v *decide.View, member *StatusMember, report *PeerReport) {
+func addReportedDetails(v *decide.View, member *StatusMember, report *peerapi.Report) {
 	member.CommittingSince = report.CommittingSince
 	member.Packaged = report.Packaged
 
@@ -156,7 +157,7 @@ type memberPoll struct {
 	inContact  bool             // the membership has reported some member as healthy
 	unready    []string         // the members that respond, but are not ready
 	duplicated []string         // the IDs that several servers share
-	reports    map[string]PeerReport
+	reports    map[string]peerapi.Report
 
 	// dueCertificates waits for the expiry of each certificate whose renewal is overdue, by member ID.
 	dueCertificates func() map[string]*time.Time

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -44,7 +45,7 @@ func nextActions(v *decide.View, status *Status, duplicated []string) []string {
 
 // resumeOverrules reports whether the command resume would overrule one of alarms. It does so only between runs, and
 // never for a damaged replica, which needs a repair instead.
-func resumeOverrules(run *tracking.Run, alarms []api.Alarm) bool {
+func resumeOverrules(run *runstate.Run, alarms []api.Alarm) bool {
 	overrulable := slices.ContainsFunc(alarms, func(alarm api.Alarm) bool {
 		return alarm.Source != situation.AlarmDamage
 	})

@@ -9,7 +9,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -19,9 +21,9 @@ const stateUnknown = "unknown"
 
 // A sighting is what a read of the record has shown. Its values are shared, and must not be modified.
 type sighting struct {
-	run     tracking.Run
+	run     runstate.Run
 	members []cluster.Member
-	last    *tracking.LastWord // the result of this member's last turn
+	last    *runstate.LastWord // the result of this member's last turn
 }
 
 // remember keeps the parts of v that a stale status shows.
@@ -91,7 +93,7 @@ func (o *Orchestrator) staleStatus(found *outage, refusal *Refusal, since time.T
 	v := o.staleView(found)
 	run := &v.Run
 	s := Status{
-		Schema:         StatusSchema,
+		Schema:         api.StatusSchema,
 		ObservedAt:     v.Now,
 		ObservedBy:     o.self,
 		Stale:          true,
@@ -102,7 +104,7 @@ func (o *Orchestrator) staleStatus(found *outage, refusal *Refusal, since time.T
 		FinalState:     decide.NilIfEmpty(run.FinalState),
 		Versions:       map[string]int{},
 		Paused:         decide.Paused(run),
-		Transcript:     StatusTranscript{Total: run.Lines, Lines: append([]tracking.Line{}, run.Log...)},
+		Transcript:     api.StatusTranscript{Total: run.Lines, Lines: append([]tracking.Line{}, run.Log...)},
 		Actions:        []string{},
 		ProgramPath:    o.started.Program.Path,
 		RollingRestart: run.Restart,
@@ -157,9 +159,9 @@ func (o *Orchestrator) staleView(found *outage) decide.View {
 	v.Local.Version = o.started.Identity.Version
 	v.Local.Zone = o.c.Zone
 
-	v.Reports = map[string]tracking.Report{o.self: {Previous: o.binaries.PreviousVersion(), Last: seen.last}}
+	v.Reports = map[string]runstate.Report{o.self: {Previous: o.binaries.PreviousVersion(), Last: seen.last}}
 	for id, r := range found.roll.reports {
-		v.Reports[string(id)] = tracking.Report{
+		v.Reports[string(id)] = runstate.Report{
 			Boot: r.Boot, Version: r.Version, Program: r.Program, Previous: r.Previous, Zone: r.Zone,
 			Features: r.Features, FeaturesOf: r.Boot,
 		}

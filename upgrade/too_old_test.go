@@ -39,7 +39,7 @@ func withOlderMember(t *testing.T, member string) *Cluster {
 }
 
 func stageWithout(f *Cluster, at string, forget ...string) error {
-	_, err := f.At(at).Stage(f.Ctx, bytes.NewReader(Packed(f.T, "1.1.0")), StageOptions{Size: -1, Forget: forget})
+	_, err := f.At(at).Stage(f.Ctx, bytes.NewReader(Packed(f.T, "1.1.0")), api.StageOptions{Size: -1, Forget: forget})
 	return err
 }
 
@@ -49,12 +49,12 @@ func TestClusterWithATooOldMember(t *testing.T) {
 
 		wantTooOld(t, stageWithout(f, "m1"), "m3")
 
-		report, err := f.At("m1").Check(f.Ctx, CheckOptions{})
+		report, err := f.At("m1").Check(f.Ctx, api.CheckOptions{})
 		f.Must(err)
-		if check := CheckOf(report.Checks, "m3", api.CheckLibrary); report.Ready || check.Result != Fail {
+		if check := CheckOf(report.Checks, "m3", api.CheckLibrary); report.Ready || check.Result != api.Fail {
 			t.Errorf("ready: %t, with the check %+v", report.Ready, check)
 		}
-		_, err = f.At("m1").Check(f.Ctx, CheckOptions{Skip: []string{api.CheckLibrary}})
+		_, err = f.At("m1").Check(f.Ctx, api.CheckOptions{Skip: []string{api.CheckLibrary}})
 		RefusedFor(t, err, reasons.CheckNotSkippable)
 	})
 
@@ -76,7 +76,7 @@ func TestClusterWithATooOldMember(t *testing.T) {
 			f.Machines[older].Put("0.9.0")
 			f.At(older).Kill(ErrKilled)
 			time.Sleep(time.Minute)
-			f.RollsBack("m2", RollbackOptions{To: "1.0.0"})
+			f.RollsBack("m2", api.RollbackOptions{To: "1.0.0"})
 			if want := strings.Replace("m1 1.0.0, m2 1.0.0, m3 1.0.0", older+" 1.0.0", older+" 0.9.0", 1); f.Versions() != want {
 				t.Errorf("got %s, want %s", f.Versions(), want)
 			}
@@ -131,7 +131,7 @@ func TestTooOldBinaryIsRefused(t *testing.T) {
 		p := NewMachine(t).Boot()
 		defer p.End()
 		release := PackedAs(t, "1.1.0", withoutNumber("1.1.0"))
-		if _, err := p.Stage(t.Context(), bytes.NewReader(release), StageOptions{Size: -1}); err != nil {
+		if _, err := p.Stage(t.Context(), bytes.NewReader(release), api.StageOptions{Size: -1}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -152,7 +152,7 @@ func TestTooOldBinaryIsRefused(t *testing.T) {
 		p := m.Boot()
 		defer p.End()
 
-		_, err := p.Rollback(t.Context(), RollbackOptions{})
+		_, err := p.Rollback(t.Context(), api.RollbackOptions{})
 
 		wantTooOld(t, err, "m1")
 	})

@@ -79,7 +79,7 @@ func (o *Orchestrator) leave(ctx context.Context) {
 
 // viewAtShutdown returns a view of members and the cached run. It does not read the record, which may take too long.
 func (o *Orchestrator) viewAtShutdown(members []cluster.Member) decide.View {
-	v := decide.View{Self: o.self, Members: members, Run: o.snapshot.Load().Run, Fleet: o.fleet != nil}
+	v := decide.View{Self: o.self, Members: members, Run: o.lastRun(), Fleet: o.fleet != nil}
 	if v.Fleet {
 		_, v.MinAvailable = o.fleet.NotServing()
 	}

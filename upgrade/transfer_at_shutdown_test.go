@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -54,7 +55,7 @@ func TestLeaderTransfersAtShutdown(t *testing.T) {
 			beginShutdown(f, "m3")
 		}},
 		{name: "not to one that is drained", want: "m3", prepare: func(f *Cluster) {
-			for f.At("m2").Drain(f.Ctx, DrainOptions{}) != nil {
+			for f.At("m2").Drain(f.Ctx, api.DrainOptions{}) != nil {
 				time.Sleep(time.Second)
 			}
 		}},
@@ -162,11 +163,11 @@ func TestStoppingMemberCountsAsDown(t *testing.T) {
 			return nil
 		},
 		"a rollback": func(f *Cluster) error {
-			_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{})
+			_, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{})
 			return err
 		},
 		"a rolling restart": func(f *Cluster) error {
-			_, err := f.At("m1").Restart(f.Ctx, RestartOptions{})
+			_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{})
 			return err
 		},
 	} {
@@ -211,7 +212,7 @@ func TestStoppingMemberCountsAsDown(t *testing.T) {
 		}
 
 		var no *Refusal
-		if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); !errors.As(err, &no) || no.Reason != reasons.MemberUnhealthy {
+		if _, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{}); !errors.As(err, &no) || no.Reason != reasons.MemberUnhealthy {
 			t.Errorf("the rollback: %v", err)
 		}
 	})
@@ -220,7 +221,7 @@ func TestStoppingMemberCountsAsDown(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3", "m4", "m5")
 		beginShutdown(f, "m3")
 
-		if r := f.RollsBack("m1", RollbackOptions{Forget: []string{"m3"}}); r.Status != tracking.Finished {
+		if r := f.RollsBack("m1", api.RollbackOptions{Forget: []string{"m3"}}); r.Status != tracking.Finished {
 			t.Error(r.FinalState)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/proccaps"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -14,7 +15,7 @@ import (
 
 // A binary is not blamed for missing capabilities on a file system that grants none.
 func TestCapabilitiesOfProcess(t *testing.T) {
-	now, err := capabilities.OfProcess()
+	now, err := proccaps.OfProcess()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -33,7 +34,7 @@ func (c Config) validateRollout() error {
 }
 
 // requireSameRollout refuses a repeated request for the run r if it asks for different waves or limits than r has.
-func requireSameRollout(r *tracking.Run, asked tracking.Rollout) error {
+func requireSameRollout(r *runstate.Run, asked tracking.Rollout) error {
 	current := r.Rules.Rollout
 	if rollout.Resolve(asked, current) == current {
 		return nil
@@ -47,7 +48,7 @@ func requireSameRollout(r *tracking.Run, asked tracking.Rollout) error {
 
 // planWaves returns the waves in which a run with these rules would upgrade the members in pending, with notes for the
 // operator. opt identifies the release. It returns nil if rules has no rollout settings.
-func planWaves(v decide.View, rules tracking.Rules, opt CheckOptions, pending []PlanStep) *api.Waves {
+func planWaves(v decide.View, rules tracking.Rules, opt api.CheckOptions, pending []api.PlanStep) *api.Waves {
 	// Members that the operator excludes take no part in the waves.
 	var included []string
 	for _, step := range pending {

@@ -14,9 +14,11 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -75,7 +77,7 @@ type slowRecord struct {
 const roundTrip = 4 * time.Millisecond
 
 func (s slowRecord) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
-	if key == tracking.KeyRun {
+	if key == runstate.KeyRun {
 		defer time.Sleep(roundTrip)
 	}
 	return s.Store.Load(ctx, key)
@@ -90,7 +92,7 @@ func (s slowRecord) Wait(ctx context.Context, since tracking.Revision) ([]string
 }
 
 func (s slowRecord) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	if key != tracking.KeyRun {
+	if key != runstate.KeyRun {
 		return s.Store.Swap(ctx, key, old, value)
 	}
 	time.Sleep(roundTrip)
@@ -103,8 +105,8 @@ func (s slowRecord) Swap(ctx context.Context, key string, old tracking.Revision,
 		f.lost++
 		return rev, err
 	}
-	was, _ := tracking.DecodeGist(before)
-	is, _ := tracking.DecodeGist(value)
+	was, _ := runstate.DecodeGist(before)
+	is, _ := runstate.DecodeGist(value)
 	var granted []string
 	for _, t := range is.Turns {
 		if !was.Names(t.Member) {
@@ -150,8 +152,8 @@ func (f *waveFleet) upgraded(want string) {
 }
 
 // onTrial waits until so many members are on trial together.
-func (f *waveFleet) onTrial(n int) tracking.Run {
-	return f.Until(func(r tracking.Run) bool {
+func (f *waveFleet) onTrial(n int) runstate.Run {
+	return f.Until(func(r runstate.Run) bool {
 		return len(r.Turns) == n && !slices.ContainsFunc(r.Turns, func(t tracking.Turn) bool { return t.State != tracking.Rejoining })
 	})
 }
@@ -164,7 +166,7 @@ func TestWavesGoAsPlanned(t *testing.T) {
 	inWaveFleet(t, 10, nil, func(t *testing.T, f *waveFleet) {
 		opt := waves("1, 20%,4")
 		Stage(t, f.At("m00"), "1.1.0")
-		plan, err := f.At("m03").Plan(f.Ctx, upgrade.CheckOptions{Rollout: opt.Rollout})
+		plan, err := f.At("m03").Plan(f.Ctx, api.CheckOptions{Rollout: opt.Rollout})
 		if w := plan.Waves; err != nil || fmt.Sprint(w.Sizes, w.AtOnce, w.Left, w.Notes) != "[1 2 4 2 1] 4 50s []" {
 			t.Fatalf("the plan has %+v, %v", w, err)
 		}
@@ -181,7 +183,7 @@ func TestWavesGoAsPlanned(t *testing.T) {
 		}
 
 		profile, _ := f.onTrial(4).Profile()
-		if state := profile.Params[tracking.ParamWorkingState].(string); !strings.HasSuffix(state, "(wave 3, with 3 more in flight)") {
+		if state := profile.Params[runstate.ParamWorkingState].(string); !strings.HasSuffix(state, "(wave 3, with 3 more in flight)") {
 			t.Errorf("working-state is %q", state)
 		}
 		f.Rest(5 * time.Second)
@@ -215,7 +217,7 @@ func TestConfigSetsTheDefaultRollout(t *testing.T) {
 			t.Errorf("m03 is in the zone %q", zone)
 		}
 		f.most = 0
-		if _, err := f.At("m00").Rollback(f.Ctx, upgrade.RollbackOptions{Rollout: tracking.Rollout{MaxDown: "2"}}); err != nil {
+		if _, err := f.At("m00").Rollback(f.Ctx, api.RollbackOptions{Rollout: tracking.Rollout{MaxDown: "2"}}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(tracking.Finished); f.most != 2 || !r.Rules.Rollout.ByZone {
@@ -236,10 +238,10 @@ func TestBadRolloutsAreRefused(t *testing.T) {
 	inWaveFleet(t, 2, nil, func(t *testing.T, f *waveFleet) {
 		bad, p := tracking.Rollout{Waves: "1,half"}, f.At("m00")
 		Stage(t, p, "1.1.0")
-		_, plan := p.Plan(f.Ctx, upgrade.CheckOptions{Rollout: bad})
+		_, plan := p.Plan(f.Ctx, api.CheckOptions{Rollout: bad})
 		_, start := p.Start(f.Ctx, upgrade.StartOptions{Rollout: bad})
-		_, back := p.Rollback(f.Ctx, upgrade.RollbackOptions{Rollout: bad})
-		_, now := p.Rollback(f.Ctx, upgrade.RollbackOptions{Rollout: bad, Now: true})
+		_, back := p.Rollback(f.Ctx, api.RollbackOptions{Rollout: bad})
+		_, now := p.Rollback(f.Ctx, api.RollbackOptions{Rollout: bad, Now: true})
 		_, config := upgrade.New(upgrade.Config{Rollout: bad, Zone: "eu west"})
 		for i, err := range []error{plan, start, back, now, config} {
 			if !strings.Contains(fmt.Sprint(err), `waves: "half"`) {
@@ -300,7 +302,7 @@ func TestRetryGoesOnWithoutAFailedCanary(t *testing.T) {
 	inWaveFleet(t, 5, nil, func(t *testing.T, f *waveFleet) {
 		f.start(upgrade.StartOptions{Rollout: tracking.Rollout{Waves: "1,3", MaxFailures: 1}}, "m01")
 		f.Ends(tracking.Failed)
-		if _, err := f.At("m00").Retry(f.Ctx, upgrade.RetryOptions{}); err != nil {
+		if _, err := f.At("m00").Retry(f.Ctx, api.RetryOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		f.Ends(tracking.Finished)
@@ -314,12 +316,12 @@ func TestOperatorsInTheMiddleOfAWave(t *testing.T) {
 		do               func(f *waveFleet) error
 		grants, upgraded string
 	}{
-		"pause": {func(f *waveFleet) error { return f.At("m00").Pause(f.Ctx, upgrade.PauseOptions{}) },
+		"pause": {func(f *waveFleet) error { return f.At("m00").Pause(f.Ctx, api.PauseOptions{}) },
 			"m01, m02 m03 m04", "m01 m02 m03 m04"},
-		"cancel": {func(f *waveFleet) error { return f.At("m00").Unstage(f.Ctx, upgrade.UnstageOptions{}) },
+		"cancel": {func(f *waveFleet) error { return f.At("m00").Unstage(f.Ctx, api.UnstageOptions{}) },
 			"m01, m02 m03 m04", "m01 m02 m03 m04"},
 		"rollback now": {func(f *waveFleet) error {
-			_, err := f.At("m00").Rollback(f.Ctx, upgrade.RollbackOptions{Now: true})
+			_, err := f.At("m00").Rollback(f.Ctx, api.RollbackOptions{Now: true})
 			return err
 		}, "m01, m02 m03 m04, m01, m02 m03 m04", ""},
 	} {
@@ -344,9 +346,9 @@ func TestPauseAfterCountsTurnsInFlight(t *testing.T) {
 		opt := waves("1,4")
 		opt.PauseAfter = 3
 		f.start(opt)
-		f.Until(func(r tracking.Run) bool { return r.Wish == tracking.Pause })
+		f.Until(func(r runstate.Run) bool { return r.Wish == tracking.Pause })
 		f.granted("m01, m02 m03")
-		if err := f.At("m00").Resume(f.Ctx, upgrade.PauseOptions{}); err != nil {
+		if err := f.At("m00").Resume(f.Ctx, api.PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		f.Ends(tracking.Finished)
@@ -404,7 +406,7 @@ func TestAnnouncedMembersLookForTheirGrant(t *testing.T) {
 		}
 		f.Rest(time.Second)
 		f.deaf.Store(true)
-		r := f.Until(func(r tracking.Run) bool { return r.Wave.Number > 2 || r.Status != tracking.Working })
+		r := f.Until(func(r runstate.Run) bool { return r.Wave.Number > 2 || r.Status != tracking.Working })
 		if len(r.Stalled) > 0 || r.Wave.Number != 3 {
 			t.Errorf("wave %d, and %q did not take their turns", r.Wave.Number, r.Stalled)
 		}
@@ -426,12 +428,12 @@ func TestOperatorsDoNotStarveInAWave(t *testing.T) {
 		defer cancel()
 		go func() {
 			for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-				value, rev, _ := f.Record.Load(ctx, tracking.KeyRun)
-				_, _ = f.Record.Swap(ctx, tracking.KeyRun, rev, value)
+				value, rev, _ := f.Record.Load(ctx, runstate.KeyRun)
+				_, _ = f.Record.Swap(ctx, runstate.KeyRun, rev, value)
 			}
 		}()
-		f.Must(f.At("m3").Pause(ctx, upgrade.PauseOptions{}))
-		_, err := f.At("m3").Rollback(ctx, upgrade.RollbackOptions{Now: true})
+		f.Must(f.At("m3").Pause(ctx, api.PauseOptions{}))
+		_, err := f.At("m3").Rollback(ctx, api.RollbackOptions{Now: true})
 		f.Must(err)
 		cancel()
 		slow.Store(false)
@@ -445,7 +447,7 @@ type slowReports struct {
 }
 
 func (s slowReports) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
-	if s.slow.Load() && strings.HasPrefix(key, tracking.KeyMember) {
+	if s.slow.Load() && strings.HasPrefix(key, runstate.KeyMember) {
 		time.Sleep(40 * time.Millisecond)
 	}
 	return s.Store.Load(ctx, key)

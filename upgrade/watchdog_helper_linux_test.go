@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
@@ -334,7 +335,7 @@ func (s *watchedServer) leave() {
 	_, err = o.binaries.NoteDisplaced(ctx, archive.DigestOf(next))
 	s.must(err)
 	before, _ := os.ReadDir("/proc/self/fd")
-	s.must(o.turn.Restart(ctx, decide.View{Self: "m1", Run: tracking.Run{ID: "R",
+	s.must(o.turn.Restart(ctx, decide.View{Self: "m1", Run: runstate.Run{ID: "R",
 		Turns: []tracking.Turn{{Member: "m1", Digest: string(archive.DigestOf(next))}}}}))
 	s.must(o.binaries.Discard(ctx))
 	after, _ := os.ReadDir("/proc/self/fd")

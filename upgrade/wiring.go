@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -89,7 +90,7 @@ func (o *Orchestrator) buildMember(store tracking.Store, client peer.Client, fle
 		Life:          o.life,
 		Log:           c.Logger,
 		Fleet:         fleetRecord,
-		BeforeReplace: func(ctx context.Context, run tracking.Run) { o.events.Keep(ctx, &run) },
+		BeforeReplace: func(ctx context.Context, run runstate.Run) { o.events.Keep(ctx, &run) },
 	})
 	o.health = health.New(health.Config{Ready: c.Ready, Cluster: c.Cluster, Life: o.life})
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/faultstore"
 )
 
 func TestRelease(t *testing.T) {
@@ -46,18 +47,19 @@ func TestFaulty(t *testing.T) {
 	b := blob("faulty", 1000)
 	d := archive.DigestOf(b)
 
-	f := NewFaulty(&Memory{}, Fault{Op: Put, Nth: 2, Err: fail}, Fault{Op: Put, Nth: 3, Err: fail, Done: true})
+	f := faultstore.NewFaulty(&Memory{}, faultstore.Fault{Op: faultstore.Put, Nth: 2, Err: fail},
+		faultstore.Fault{Op: faultstore.Put, Nth: 3, Err: fail, Done: true})
 	for i, want := range []error{nil, fail, fail, nil} {
 		if _, err := f.Put(ctx, d, bytes.NewReader(b)); !errors.Is(err, want) {
 			t.Errorf("Put %d: %v", i+1, err)
 		}
 	}
-	if n := f.Calls(Put); n != 4 {
+	if n := f.Calls(faultstore.Put); n != 4 {
 		t.Errorf("%d calls", n)
 	}
 
 	m := &Memory{}
-	f = NewFaulty(m, Fault{Op: Put, Err: fail, After: 10})
+	f = faultstore.NewFaulty(m, faultstore.Fault{Op: faultstore.Put, Err: fail, After: 10})
 	r := bytes.NewReader(b)
 	if _, err := f.Put(ctx, d, r); !errors.Is(err, fail) || r.Len() != len(b)-10 {
 		t.Errorf("Put: %v, %d bytes left", err, r.Len())
@@ -65,7 +67,7 @@ func TestFaulty(t *testing.T) {
 	if _, _, err := m.Open(ctx, d); err == nil {
 		t.Error("the Put was made")
 	}
-	f = NewFaulty(m, Fault{Op: Put, Err: fail, Done: true})
+	f = faultstore.NewFaulty(m, faultstore.Fault{Op: faultstore.Put, Err: fail, Done: true})
 	if _, err := f.Put(ctx, d, bytes.NewReader(b)); !errors.Is(err, fail) {
 		t.Errorf("Put: %v", err)
 	}
@@ -73,8 +75,8 @@ func TestFaulty(t *testing.T) {
 		t.Errorf("after a lost answer: %v", err)
 	}
 
-	f = NewFaulty(m, Fault{Op: Open, Nth: 1, Err: fail}, Fault{Op: Read, Nth: 1, Err: fail, After: 600},
-		Fault{Op: Delete, Nth: 1, Err: fail}, Fault{Op: Delete, Nth: 2, Err: fail, Done: true}, Fault{Op: List, Nth: 1, Err: fail})
+	f = faultstore.NewFaulty(m, faultstore.Fault{Op: faultstore.Open, Nth: 1, Err: fail}, faultstore.Fault{Op: faultstore.Read, Nth: 1, Err: fail, After: 600},
+		faultstore.Fault{Op: faultstore.Delete, Nth: 1, Err: fail}, faultstore.Fault{Op: faultstore.Delete, Nth: 2, Err: fail, Done: true}, faultstore.Fault{Op: faultstore.List, Nth: 1, Err: fail})
 	if _, _, err := f.Open(ctx, d); !errors.Is(err, fail) {
 		t.Errorf("Open: %v", err)
 	}
@@ -106,5 +108,5 @@ func TestFaulty(t *testing.T) {
 }
 
 func TestFaultyPasses(t *testing.T) {
-	TestStore(t, func(*testing.T) archive.Store { return NewFaulty(&Memory{}) })
+	TestStore(t, func(*testing.T) archive.Store { return faultstore.NewFaulty(&Memory{}) })
 }

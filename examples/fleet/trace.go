@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -36,7 +37,7 @@ func (r tracedRecord) Swap(ctx context.Context, key string, old tracking.Revisio
 
 	lost := errors.Is(err, tracking.ErrConflict)
 	decided := err == nil || lost
-	if key == tracking.KeyRun && decided {
+	if key == runstate.KeyRun && decided {
 		must(trace(value, lost))
 	}
 	return rev, err
@@ -44,7 +45,7 @@ func (r tracedRecord) Swap(ctx context.Context, key string, old tracking.Revisio
 
 // trace appends the write of the encoded run value to traceFile.
 func trace(value []byte, lost bool) error {
-	run, err := tracking.DecodeRun(value)
+	run, err := runstate.DecodeRun(value)
 	if err != nil {
 		return err
 	}

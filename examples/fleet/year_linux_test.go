@@ -13,8 +13,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -176,18 +176,18 @@ func (y *year) ageHistory(by time.Duration) {
 	defer db.Close()
 	record := sqlcluster.New(db, sqlcluster.Config{Name: y.settings.Fleet}).Record()
 	y.await(func(ctx context.Context) error {
-		data, rev, err := record.Load(ctx, tracking.KeyHistory)
+		data, rev, err := record.Load(ctx, runstate.KeyHistory)
 		if err != nil {
 			return err
 		}
-		history, err := tracking.DecodeHistory(data)
+		history, err := runstate.DecodeHistory(data)
 		check(y.t, err)
 		for i := range history.Runs {
 			history.Runs[i].Started = history.Runs[i].Started.Add(-by)
 		}
 		data, err = history.Encode()
 		check(y.t, err)
-		_, err = record.Swap(ctx, tracking.KeyHistory, rev, data)
+		_, err = record.Swap(ctx, runstate.KeyHistory, rev, data)
 		return err
 	})
 }

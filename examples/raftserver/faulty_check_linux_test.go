@@ -12,11 +12,12 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 var startPlainly = upgrade.StartOptions{}
 
-func retrying(skip ...string) upgrade.RetryOptions { return upgrade.RetryOptions{Skip: skip} }
+func retrying(skip ...string) upgradeapi.RetryOptions { return upgradeapi.RetryOptions{Skip: skip} }
 
 // infos returns the info that each member reports.
 func (f *fleet) infos() map[string]nodeInfo {

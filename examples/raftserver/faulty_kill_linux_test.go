@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // guardKilled kills the new binary during its rollback. The next process must complete the rollback.
@@ -156,7 +157,7 @@ func (f *fleet) rollsBack() {
 		f.t.Fatalf("the run ends %s: %v\n%s", s.Status, *s.FinalState, f.story())
 	}
 	f.breakpoints.begin()
-	back := f.begins(f.client().Rollback(f.t.Context(), upgrade.RollbackOptions{}))
+	back := f.begins(f.client().Rollback(f.t.Context(), upgradeapi.RollbackOptions{}))
 	s := f.ended(back)
 	if s.Status != string(tracking.Finished) || !strings.Contains(*s.FinalState, "rolled back from "+versionName(f.next)) || s.Run.RollbackOf == nil || *s.Run.RollbackOf != id {
 		f.t.Fatalf("the rollback ends %s: %v\n%s", s.Status, *s.FinalState, f.story())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -84,11 +85,11 @@ type holder struct{ socket, member string }
 // isRejoining reports whether the record shows this member as restarting or rejoining. Earlier calls of Ready are
 // routine health checks.
 func (h holder) isRejoining(ctx context.Context, record tracking.Store) bool {
-	data, _, err := record.Load(ctx, tracking.KeyRun)
+	data, _, err := record.Load(ctx, runstate.KeyRun)
 	if err != nil {
 		return false
 	}
-	run, err := tracking.DecodeRun(data)
+	run, err := runstate.DecodeRun(data)
 	if err != nil {
 		return false
 	}
@@ -125,7 +126,7 @@ type heldStore struct {
 func (s *heldStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	// A write with an old revision will fail, and so changes no turn.
 	if before, rev, err := s.Load(ctx, key); err == nil && rev == old {
-		if key == tracking.KeyRun {
+		if key == runstate.KeyRun {
 			s.holdTurns(ctx, before, value)
 		} else {
 			s.holdReport(ctx, before, value)
@@ -137,8 +138,8 @@ func (s *heldStore) Swap(ctx context.Context, key string, old tracking.Revision,
 // holdTurns compares two values of the run. It waits for the test's permission for each turn that changes its state or
 // ends.
 func (s *heldStore) holdTurns(ctx context.Context, before, after []byte) {
-	oldRun, _ := tracking.DecodeRun(before)
-	newRun, _ := tracking.DecodeRun(after)
+	oldRun, _ := runstate.DecodeRun(before)
+	newRun, _ := runstate.DecodeRun(after)
 
 	for _, turn := range newRun.Turns {
 		if old := oldRun.Turn(turn.Member); old == nil || old.State != turn.State {
@@ -155,8 +156,8 @@ func (s *heldStore) holdTurns(ctx context.Context, before, after []byte) {
 // holdReport compares two values of a member's report. It waits for the test's permission if the new one is the first
 // with the result of a turn.
 func (s *heldStore) holdReport(ctx context.Context, before, after []byte) {
-	oldReport, _ := tracking.DecodeReport(before)
-	newReport, _ := tracking.DecodeReport(after)
+	oldReport, _ := runstate.DecodeReport(before)
+	newReport, _ := runstate.DecodeReport(after)
 	if newReport.Last == nil {
 		return
 	}

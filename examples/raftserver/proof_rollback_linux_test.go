@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade"
+	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // rollbackScenarios adds scenarios that request a rollback during an upgrade.
@@ -42,7 +42,7 @@ func (f *fleet) rollBackDuring(state string, turn int, asked func(*pausedServer)
 	}
 	f.logf("%s is asked to go back, %s run the old version", whom, olds)
 	was := versionName(f.box(olds[0]).version)
-	back := f.begins(f.client(not...).Rollback(f.t.Context(), upgrade.RollbackOptions{Now: true}))
+	back := f.begins(f.client(not...).Rollback(f.t.Context(), upgradeapi.RollbackOptions{Now: true}))
 	f.breakpoints.begin()
 	f.breakpoints.had(olds...)
 	held.release()

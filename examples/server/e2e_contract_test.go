@@ -22,11 +22,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
 )
 
-const profilePath = "profiles/" + tracking.ProfileName
+const profilePath = "profiles/" + runstate.ProfileName
 
 // certificate creates a self-signed certificate for addr.
 func certificate(t testing.TB, addr string) (cert, key string, pool *x509.CertPool) {
@@ -177,12 +177,12 @@ func (c *contract) nothing() {
 	t.Helper()
 	for _, path := range []string{"system/upgrade/status", profilePath, profilePath + "/params", profilePath + "/params/status"} {
 		e := c.as(http.MethodGet, path).refused(t, http.StatusNotFound, "")
-		if e.Model != "profiles" || e.Key != tracking.ProfileName || e.Type != "GET" || e.Messages[0] != "Not Found" {
+		if e.Model != "profiles" || e.Key != runstate.ProfileName || e.Type != "GET" || e.Messages[0] != "Not Found" {
 			t.Errorf("%s: %+v", path, e)
 		}
 		c.as(http.MethodHead, path).empty(t).ok(t, http.StatusNotFound)
 	}
-	var list []tracking.Profile
+	var list []runstate.Profile
 	if c.as(http.MethodGet, "profiles").ok(t, http.StatusOK).into(t, &list); len(list) != 0 || list == nil {
 		t.Errorf("profiles: %v", list)
 	}
@@ -222,19 +222,19 @@ func (c *contract) staged() {
 	if string(status.body) != string(profile.body) {
 		t.Errorf("status and profile differ:\n%s%s", status.body, profile.body)
 	}
-	var p, listed tracking.Profile
+	var p, listed runstate.Profile
 	profile.into(t, &p)
-	if p.Name != tracking.ProfileName || p.Params["status"] != "staged" || p.Params["final-state"] != nil {
+	if p.Name != runstate.ProfileName || p.Params["status"] != "staged" || p.Params["final-state"] != nil {
 		t.Errorf("profile: %+v", p)
 	}
 	if lines, ok := p.Params["transcript"].([]any); !ok || len(lines) == 0 {
 		t.Errorf("transcript: %v", p.Params["transcript"])
 	}
-	list := []tracking.Profile{}
+	list := []runstate.Profile{}
 	if c.as(http.MethodGet, "profiles").ok(t, http.StatusOK).into(t, &list); len(list) == 1 {
 		listed = list[0]
 	}
-	if listed.Name != tracking.ProfileName {
+	if listed.Name != runstate.ProfileName {
 		t.Errorf("profiles: %+v", list)
 	}
 	params := map[string]any{}
@@ -282,7 +282,7 @@ func (c *contract) running() {
 	if w.err != nil {
 		t.Fatalf("the client that waited: %v", w.err)
 	}
-	var p tracking.Profile
+	var p runstate.Profile
 	w.ok(t, http.StatusOK).into(t, &p)
 	if p.Params["status"] != "working" || w.header.Get("ETag") == etag || w.header.Get("Preference-Applied") == "" {
 		t.Errorf("the client that waited is told %v, %v", p.Params["status"], w.header)
@@ -298,7 +298,7 @@ func (c *contract) running() {
 func (c *contract) finished() {
 	t := c.t
 	t.Helper()
-	var p tracking.Profile
+	var p runstate.Profile
 	c.as(http.MethodGet, profilePath).ok(t, http.StatusOK).into(t, &p)
 	if p.Params["status"] != "finished" || p.Params["final-state"] == nil || p.Params["working-node"] != c.url {
 		b, _ := json.Marshal(p.Params)

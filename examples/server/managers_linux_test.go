@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/machinetest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade"
+	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // A manager is a service manager other than systemd, with its configuration on the page.
@@ -162,25 +162,27 @@ func TestManagers(t *testing.T) {
 			t.Parallel()
 			m.without = m.line
 			s := m.runs(t, "--restart hand-over")
-			if c := s.checkResult("restart-method"); c.Result != upgrade.Fail || !strings.Contains(c.Fix.Text, "exec in place") {
+			if c := s.checkResult("restart-method"); c.Result != upgradeapi.Fail ||
+				!strings.Contains(c.Fix.Text, "exec in place") {
 				t.Errorf("a hand-over: %+v", c)
 			}
 			c := s.checkResult("restart-policy")
 			switch {
 			case m.file == "docker run":
-				if c.Result != upgrade.Fail || c.Severity != upgrade.Warning || !strings.Contains(c.Fix.Text, "--restart always") {
+				if c.Result != upgradeapi.Fail || c.Severity != upgradeapi.Warning ||
+					!strings.Contains(c.Fix.Text, "--restart always") {
 					t.Errorf("a container: %+v", c)
 				}
 				return
 			case m.line != "":
-				if c.Result != upgrade.Fail || c.Severity != upgrade.Warning || !strings.Contains(c.Fix.Text, m.line) || !strings.Contains(c.Fix.Text, m.file) {
+				if c.Result != upgradeapi.Fail || c.Severity != upgradeapi.Warning || !strings.Contains(c.Fix.Text, m.line) || !strings.Contains(c.Fix.Text, m.file) {
 					t.Errorf("without %s: %+v", m.line, c)
 				}
 				s.m.Must("sed -i 's|^directory=.*|&\\n" + m.line + "|' " + m.file + " && " + strings.ReplaceAll(c.Fix.Command, "sudo ", ""))
 				s.m.Await("a server that listens", s.listens)
 				c = s.checkResult("restart-policy")
 			}
-			if c.Result != upgrade.Pass {
+			if c.Result != upgradeapi.Pass {
 				t.Errorf("as on the page: %+v", c)
 			}
 		})
@@ -195,14 +197,14 @@ func TestContainer(t *testing.T) {
 	m := all[len(all)-1]
 	s := m.runs(t, "--min-healthy 200ms")
 	s.m.Must("touch /run/.containerenv") // as podman does
-	if c := s.checkResult("container"); c.Result != upgrade.Pass || !strings.Contains(c.Seen, "mounted at /opt/kvd") {
+	if c := s.checkResult("container"); c.Result != upgradeapi.Pass || !strings.Contains(c.Seen, "mounted at /opt/kvd") {
 		t.Errorf("on a volume: %+v", c)
 	}
 	s.installs("1.1.0", 2)
 	s.m.Must(m.stop + "; mkdir -p /srv/kvd && cp /opt/kvd/kvd /opt/kvd/kvctl /srv/kvd && sed -i s,/opt/kvd/,/srv/kvd/, /run/command")
 	s.m.Must(m.start)
 	s.m.Await("a server that listens", s.listens)
-	if c := s.checkResult("container"); c.Result != upgrade.Fail || !strings.Contains(c.Fix.Text, "Build an image with the new binary") {
+	if c := s.checkResult("container"); c.Result != upgradeapi.Fail || !strings.Contains(c.Fix.Text, "Build an image with the new binary") {
 		t.Errorf("in the image: %+v", c)
 	}
 	s.upload("system/upgrade/stage", packed(t, "1.2.0", 3, s.key, nil)).ok(t, http.StatusCreated)

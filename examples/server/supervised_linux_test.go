@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade"
+	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // A supervised is a server in a container, with a supervisor that restarts it.
@@ -39,9 +39,9 @@ func (s *supervised) testFailures(ways ...faults.Kind) {
 }
 
 // checkResult returns the result of the check id.
-func (s *supervised) checkResult(id string) upgrade.Check {
+func (s *supervised) checkResult(id string) upgradeapi.Check {
 	s.t.Helper()
-	r, err := s.client().Check(s.t.Context(), upgrade.CheckOptions{})
+	r, err := s.client().Check(s.t.Context(), upgradeapi.CheckOptions{})
 	if err != nil {
 		s.t.Fatal(err)
 	}

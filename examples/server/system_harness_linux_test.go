@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -286,24 +287,24 @@ func (h *deployment) lowPort() string {
 }
 
 // failedCheck returns the check of this id, which must have failed.
-func failedCheck(t testing.TB, checks []upgrade.Check, id string) upgrade.Check {
+func failedCheck(t testing.TB, checks []upgradeapi.Check, id string) upgradeapi.Check {
 	t.Helper()
 	for _, c := range checks {
 		if c.ID == id {
-			if c.Result != upgrade.Fail || c.Fix == (upgrade.Fix{}) {
+			if c.Result != upgradeapi.Fail || c.Fix == (upgradeapi.Fix{}) {
 				t.Errorf("%s: %+v", id, c)
 			}
 			return c
 		}
 	}
 	t.Fatalf("no check %s", id)
-	return upgrade.Check{}
+	return upgradeapi.Check{}
 }
 
 // check asks the server for the prerequisites.
-func (h *deployment) check() upgrade.CheckReport {
+func (h *deployment) check() upgradeapi.CheckReport {
 	h.t.Helper()
-	r, err := h.client().Check(h.t.Context(), upgrade.CheckOptions{})
+	r, err := h.client().Check(h.t.Context(), upgradeapi.CheckOptions{})
 	if err != nil {
 		h.t.Fatal(err)
 	}

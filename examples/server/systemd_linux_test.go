@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade"
+	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // unitOfThePage returns a unit from docs/reference/systemd.md, with further arguments for the server.
@@ -90,29 +90,30 @@ func TestSystemdPolicy(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	u := startUnit(t, "kvd.service", "--min-healthy 200ms")
-	judged := func() upgrade.Check { t.Helper(); return u.checkResult("restart-policy") }
-	if c := judged(); c.Result != upgrade.Pass {
+	judged := func() upgradeapi.Check { t.Helper(); return u.checkResult("restart-policy") }
+	if c := judged(); c.Result != upgradeapi.Pass {
 		t.Errorf("the unit of the page: %+v", c)
 	}
 	if mode := u.m.Must("stat -c '%a %U' /var/lib/kvd"); mode != "700 kvd" {
 		t.Errorf("the data is not for its user alone: %s", mode)
 	}
 	u.set("StartLimitBurst=3")
-	if c := judged(); c.Severity != upgrade.Warning || !strings.Contains(c.Seen, "=3 in 5min, and RestartSec=1s") {
+	if c := judged(); c.Severity != upgradeapi.Warning || !strings.Contains(c.Seen, "=3 in 5min, and RestartSec=1s") {
 		t.Errorf("too few starts: %+v", c)
 	}
 	u.set("Restart=on-failure")
-	if c := judged(); c.Result != upgrade.Fail || c.Severity != upgrade.Warning {
+	if c := judged(); c.Result != upgradeapi.Fail || c.Severity != upgradeapi.Warning {
 		t.Errorf("on-failure: %+v", c)
 	}
 	u.set("Restart=no")
 	c := judged()
-	if c.Result != upgrade.Fail || c.Severity != upgrade.Blocker || !strings.Contains(c.Fix.Command, "Restart=always") {
+	if c.Result != upgradeapi.Fail || c.Severity != upgradeapi.Blocker ||
+		!strings.Contains(c.Fix.Command, "Restart=always") {
 		t.Errorf("no: %+v", c)
 	}
 	u.m.Must("rm /run/systemd/system/kvd.service.d/test.conf")
 	u.m.Must(strings.ReplaceAll(c.Fix.Command, "sudo ", ""))
-	if c := judged(); c.Result != upgrade.Pass {
+	if c := judged(); c.Result != upgradeapi.Pass {
 		t.Errorf("after the fix: %+v", c)
 	}
 }

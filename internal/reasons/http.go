@@ -31,8 +31,6 @@ const (
 	TooManyWaiting = "TooManyWaiting" // Try again after the delay in the `Retry-After` header.
 	// The request was cancelled or timed out before it was answered.
 	RequestEnded = "RequestEnded" // Try again.
-	// The server's `Upgrader` keeps no history.
-	NoHistory = "NoHistory" // Implement `httpapi.Historian` by adding a `History` method.
 	// The server or the command failed with an error that has no specific reason code.
 	Internal = "Internal" // Fix the reported error, and try again.
 	// No server responded.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -197,19 +195,4 @@ type Notice struct {
 
 	// Analysis holds the traffic comparison behind a "canary.alarm" event.
 	Analysis *tracking.Analysis `json:"analysis,omitempty"`
-}
-
-// RefuseFeed converts a problem with automatic updates, such as [StatusFeed.Problem], [StatusFeed.Waiting] or
-// [FeedDownload.Failed], into a [Refusal] of kind [Untrusted] or [NotReady].
-func RefuseFeed(w *tracking.Waiting) *Refusal {
-	no := &Refusal{Kind: NotReady, Reason: w.Reason, Member: w.Member, Message: w.Message, Remedy: w.Do}
-	switch w.Reason {
-	case reasons.FeedUntrusted, reasons.FeedReplayed, reasons.FeedExpired, reasons.DownloadMismatch:
-		no.Kind = Untrusted
-	default:
-		if RefuseArchive(&archive.Error{Reason: w.Reason}).Kind == Untrusted {
-			no.Kind = Untrusted
-		}
-	}
-	return no
 }

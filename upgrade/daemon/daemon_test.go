@@ -22,6 +22,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -35,7 +37,7 @@ func booted(t *testing.T) *Server {
 	s := &Server{Config: Config{Product: "hello", Version: "1.0.0", Dir: filepath.Join(t.TempDir(), "u")}}
 	s.Upgrade = upgrade.Config{AllowUnsigned: true, Watch: upgrade.WatchNever, Logger: hclog.NewNullLogger()}
 	var err1, err2 error
-	s.Started, err1 = upgrade.BootAt(binary, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{})
+	s.Started, err1 = enginetest.BootAt(binary, upgrade.Identity{Product: s.Product, Version: s.Version}, guard.Process{})
 	s.Sockets, err2 = restart.New(s.Restart)
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -16,8 +17,8 @@ func TestNoteTravels(t *testing.T) {
 	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, config(f))).URL}, Note: note})
 	_, _ = c.Stage(t.Context(), strings.NewReader("x"), 1, httpapi.UploadOptions{})
 	_, _ = c.Run(t.Context(), upgrade.StartOptions{})
-	_, _ = c.Retry(t.Context(), upgrade.RetryOptions{})
-	_, _ = c.Rollback(t.Context(), upgrade.RollbackOptions{})
+	_, _ = c.Retry(t.Context(), api.RetryOptions{})
+	_, _ = c.Rollback(t.Context(), api.RollbackOptions{})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for name, got := range map[string]tracking.Note{"stage": f.upload.Note, "run": f.start.Note, "retry": f.retry.Note, "back": f.rollback.Note} {

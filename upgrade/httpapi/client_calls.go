@@ -69,7 +69,7 @@ func (c *Client) Unstage(ctx context.Context) error {
 
 // DeclareSchemaUnchanged declares that the failed database migration of version changed nothing. In a fleet, this
 // retracts that version's NoWayBack call, which made the upgrade irreversible, so older members serve again. See
-// upgrade.UnstageOptions.
+// api.UnstageOptions.
 func (c *Client) DeclareSchemaUnchanged(ctx context.Context, version string) error {
 	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/schema-unchanged", changes: true,
 		query: url.Values{"version": {version}}})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -101,11 +102,11 @@ func TestChangesAreSentOnce(t *testing.T) {
 			return err
 		},
 		"POST retry": func(ctx context.Context, c *httpapi.Client) error {
-			_, err := c.Retry(ctx, upgrade.RetryOptions{})
+			_, err := c.Retry(ctx, api.RetryOptions{})
 			return err
 		},
 		"POST rollback": func(ctx context.Context, c *httpapi.Client) error {
-			_, err := c.Rollback(ctx, upgrade.RollbackOptions{})
+			_, err := c.Rollback(ctx, api.RollbackOptions{})
 			return err
 		},
 		"POST commit":    func(ctx context.Context, c *httpapi.Client) error { return c.Commit(ctx) },

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -66,13 +67,13 @@ func TestClientCalls(t *testing.T) {
 		t.Errorf("Run: %s, %v; %+v", run, err, f.start)
 	}
 	head := &archive.Head{Sums: []byte("a"), Size: 7}
-	if r, err := c.Check(ctx, upgrade.CheckOptions{Head: head, Skip: []string{"x"}}); err != nil || !r.Ready || !cmp.Equal(f.check.Head, head) || len(f.check.Skip) != 1 {
+	if r, err := c.Check(ctx, api.CheckOptions{Head: head, Skip: []string{"x"}}); err != nil || !r.Ready || !cmp.Equal(f.check.Head, head) || len(f.check.Skip) != 1 {
 		t.Errorf("Check: %+v, %v; %+v", r, err, f.check)
 	}
-	if r, err := c.Plan(ctx, upgrade.CheckOptions{}); err != nil || r.ID != "5d1e90" || f.check.Head != nil {
+	if r, err := c.Plan(ctx, api.CheckOptions{}); err != nil || r.ID != "5d1e90" || f.check.Head != nil {
 		t.Errorf("Plan: %+v, %v; %+v", r, err, f.check)
 	}
-	if s, err := c.Status(ctx); err != nil || s.Status != "staged" || s.Schema != upgrade.StatusSchema {
+	if s, err := c.Status(ctx); err != nil || s.Status != "staged" || s.Schema != api.StatusSchema {
 		t.Errorf("Status: %+v, %v", s, err)
 	}
 	if err := c.Unstage(ctx); err != nil {
@@ -84,7 +85,7 @@ func TestRefusalsComeBack(t *testing.T) {
 	for _, kind := range []upgrade.Kind{upgrade.Invalid, upgrade.Short, upgrade.Untrusted, upgrade.Forbidden, upgrade.NotFound, upgrade.Conflict,
 		upgrade.NotReady, upgrade.TooLarge, upgrade.NoSpace, upgrade.Busy, upgrade.Unavailable, upgrade.Unsupported} {
 		want := &upgrade.Refusal{Kind: kind, Reason: "Because", Message: "no", Remedy: "Do.", Member: "m1", Gate: "B", Until: at,
-			Checks: []upgrade.Check{{ID: "x", Fix: upgrade.Fix{Text: "y"}}}}
+			Checks: []api.Check{{ID: "x", Fix: api.Fix{Text: "y"}}}}
 		f := staged()
 		f.fail = want
 		c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, config(f))).URL}, Retries: -1})

@@ -34,7 +34,7 @@ type UploadOptions struct {
 	Replace string
 
 	// FetchByWave lets the members of a fleet fetch the archive batch by batch during the upgrade, rather than all at
-	// upload time; see upgrade.StageOptions.
+	// upload time; see api.StageOptions.
 	FetchByWave bool
 
 	// Progress, if not nil, is called repeatedly with the total number of bytes sent. It is not called after the upload

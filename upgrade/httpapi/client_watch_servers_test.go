@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -207,14 +208,14 @@ func TestWatchThroughAMemberOfTheStatus(t *testing.T) {
 		switch e.Type {
 		case httpapi.EventStatus:
 			if e.Status.Revision == 1 {
-				f.set("two", func(r *tracking.Run) { r.Status = tracking.Working })
+				f.set("two", func(r *runstate.Run) { r.Status = tracking.Working })
 				a.stop()
 			}
 		case httpapi.EventBack:
 			if !strings.Contains(e.Server, b.addr) {
 				t.Errorf("back through %s", e.Server)
 			}
-			f.set("three", func(r *tracking.Run) { r.Status = tracking.Finished })
+			f.set("three", func(r *runstate.Run) { r.Status = tracking.Finished })
 		}
 	}
 	if i := slices.Index(got, "lost:planned"); i < 0 {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -81,23 +82,23 @@ func TestWatchThroughRestarts(t *testing.T) {
 		}
 		switch describeEvent(e) {
 		case "rev1:staged":
-			f.set("started", func(r *tracking.Run) { r.Status = tracking.Working })
+			f.set("started", func(r *runstate.Run) { r.Status = tracking.Working })
 		case "rev2:working":
-			f.set("restarting", func(r *tracking.Run) {
+			f.set("restarting", func(r *runstate.Run) {
 				r.Turns = []tracking.Turn{{Member: "m1", State: tracking.Restarting}}
 			})
 		case "rev3:working":
 			m.stop()
 		case "lost:planned":
-			f.set("rejoining", func(r *tracking.Run) { r.Turns[0].State = tracking.Rejoining })
-			f.set("accepted", func(r *tracking.Run) { r.Turns = nil })
+			f.set("rejoining", func(r *runstate.Run) { r.Turns[0].State = tracking.Rejoining })
+			f.set("accepted", func(r *runstate.Run) { r.Turns = nil })
 			m.start()
 		case "rev5:working":
 			m.stop()
 		case "lost":
 			m.start()
 		case "back:0":
-			f.set("finished", func(r *tracking.Run) { r.Status = tracking.Finished })
+			f.set("finished", func(r *runstate.Run) { r.Status = tracking.Finished })
 		}
 	}
 	want := "1:staged rev1:staged 2:started rev2:working 3:restarting rev3:working lost:planned back:2 4:rejoining 5:accepted rev5:working " +
@@ -128,7 +129,7 @@ func TestWatchThroughAnotherServer(t *testing.T) {
 			if !strings.Contains(e.Server, b.addr) {
 				t.Errorf("back through %s", e.Server)
 			}
-			f.set("finished", func(r *tracking.Run) { r.Status = tracking.Finished })
+			f.set("finished", func(r *runstate.Run) { r.Status = tracking.Finished })
 		}
 	}
 	if want := "1:staged rev1:staged lost back:0 2:finished rev2:finished end"; strings.Join(got, " ") != want {
@@ -162,7 +163,7 @@ func TestWatchMissesNothing(t *testing.T) {
 	go func() {
 		defer close(written)
 		for i := 2; i < lines; i++ {
-			f.set("on", func(r *tracking.Run) { r.Status = tracking.Working })
+			f.set("on", func(r *runstate.Run) { r.Status = tracking.Working })
 			if i%100 == 0 {
 				for n := range seen { // the reader has come so far
 					if n == i {
@@ -173,7 +174,7 @@ func TestWatchMissesNothing(t *testing.T) {
 				m.start()
 			}
 		}
-		f.set("over", func(r *tracking.Run) { r.Status = tracking.Finished })
+		f.set("over", func(r *runstate.Run) { r.Status = tracking.Finished })
 	}()
 	next := 1
 	for e, err := range c.Watch(t.Context(), httpapi.WatchOptions{}) {

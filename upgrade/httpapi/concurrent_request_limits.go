@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -32,7 +33,7 @@ type readers struct {
 	waiting slots // one slot per long poll
 
 	status   sharedRead[api.Status]
-	profiles sharedRead[[]tracking.Profile]
+	profiles sharedRead[[]runstate.Profile]
 	history  sharedRead[[]tracking.Ending]
 }
 

@@ -16,8 +16,10 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -58,12 +60,12 @@ const (
 // type on every response.
 func TestContractTranscripts(t *testing.T) {
 	f := staged()
-	f.stage = func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+	f.stage = func(_ context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 		b, err := io.ReadAll(body)
 		if string(b) != "PK archive" {
 			t.Errorf("the body is %q", b)
 		}
-		return upgrade.Staged{Run: "r1", Release: archive.Release{Archive: "sha256:ab", Size: int64(len(b))}}, err
+		return api.Staged{Run: "r1", Release: archive.Release{Archive: "sha256:ab", Size: int64(len(b))}}, err
 	}
 	none := &fake{}
 	cluster := staged()
@@ -184,7 +186,7 @@ func TestContractOverHTTP2(t *testing.T) {
 // The handler forwards repeated run and unstage requests; the Upgrader decides whether to allow them.
 func TestRepeatedRequestsReachTheUpgrader(t *testing.T) {
 	f := staged()
-	f.set("", func(r *tracking.Run) { r.Status = tracking.Working })
+	f.set("", func(r *runstate.Run) { r.Status = tracking.Working })
 	h := handler(t, config(f))
 	for range 3 {
 		if r := do(h, "POST", "/api/v3/system/upgrade/run", ""); r.StatusCode != 202 {

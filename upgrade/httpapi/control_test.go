@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -19,15 +20,15 @@ func TestRetryAndRollbackOptions(t *testing.T) {
 	h := handler(t, config(f))
 	for _, c := range []struct {
 		query, body string
-		want        upgrade.RetryOptions
+		want        api.RetryOptions
 	}{
-		{"", "", upgrade.RetryOptions{}},
-		{"?skip=a&skip=b&forget=m3&forget=m4&allow-outage=1", "", upgrade.RetryOptions{Skip: []string{"a", "b"}, Forget: []string{"m3", "m4"}, AllowOutage: true}},
-		{"?skip=a", `{"skip":["b"],"forget":["m3"],"allow_outage":true}`, upgrade.RetryOptions{Skip: []string{"a", "b"}, Forget: []string{"m3"}, AllowOutage: true}},
-		{"?allow-outage", "", upgrade.RetryOptions{AllowOutage: true}},
-		{"?allow-outage=true", `{"allow_outage":false}`, upgrade.RetryOptions{AllowOutage: true}},
-		{"?allow-outage=0", "", upgrade.RetryOptions{}},
-		{"?allow-outage=false", "", upgrade.RetryOptions{}},
+		{"", "", api.RetryOptions{}},
+		{"?skip=a&skip=b&forget=m3&forget=m4&allow-outage=1", "", api.RetryOptions{Skip: []string{"a", "b"}, Forget: []string{"m3", "m4"}, AllowOutage: true}},
+		{"?skip=a", `{"skip":["b"],"forget":["m3"],"allow_outage":true}`, api.RetryOptions{Skip: []string{"a", "b"}, Forget: []string{"m3"}, AllowOutage: true}},
+		{"?allow-outage", "", api.RetryOptions{AllowOutage: true}},
+		{"?allow-outage=true", `{"allow_outage":false}`, api.RetryOptions{AllowOutage: true}},
+		{"?allow-outage=0", "", api.RetryOptions{}},
+		{"?allow-outage=false", "", api.RetryOptions{}},
 	} {
 		c.want.By = "192.0.2.1"
 		r := do(h, "POST", "/api/v3/system/upgrade/retry"+c.query, c.body)
@@ -53,8 +54,8 @@ func TestRetryAndRollbackOptions(t *testing.T) {
 	}
 }
 
-func rollbackOptions(o upgrade.RetryOptions) upgrade.RollbackOptions {
-	return upgrade.RollbackOptions{By: o.By, Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}
+func rollbackOptions(o api.RetryOptions) api.RollbackOptions {
+	return api.RollbackOptions{By: o.By, Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}
 }
 
 // Data is restored only if the request asks for it.
@@ -100,7 +101,7 @@ func TestAllowOutage(t *testing.T) {
 		}
 	}
 	for _, path := range []string{"check", "plan"} {
-		f.check = upgrade.CheckOptions{}
+		f.check = api.CheckOptions{}
 		if r := do(h, "GET", "/api/v3/system/upgrade/"+path+"?allow-outage=1", ""); r.StatusCode != 200 || !f.check.AllowOutage {
 			t.Errorf("%s: %s, %+v", path, r.Status, f.check)
 		}
@@ -165,7 +166,7 @@ func TestClientRunControl(t *testing.T) {
 	if err := c.Resume(t.Context()); err != nil {
 		t.Errorf("Resume: %v", err)
 	}
-	want := upgrade.RetryOptions{By: "jane", Skip: []string{"a"}, Forget: []string{"m3", "m4"}, AllowOutage: true}
+	want := api.RetryOptions{By: "jane", Skip: []string{"a"}, Forget: []string{"m3", "m4"}, AllowOutage: true}
 	if run, err := c.Retry(t.Context(), want); err != nil || run != "r2" || !cmp.Equal(f.retry, want) {
 		t.Errorf("Retry: %s, %v\n%s", run, err, cmp.Diff(want, f.retry))
 	}
@@ -180,15 +181,15 @@ func TestClientRunControl(t *testing.T) {
 	if _, err := c.Run(t.Context(), upgrade.StartOptions{AllowOutage: true}); err != nil || !f.start.AllowOutage {
 		t.Errorf("Run: %v, %+v", err, f.start)
 	}
-	if _, err := c.Plan(t.Context(), upgrade.CheckOptions{AllowOutage: true}); err != nil || !f.check.AllowOutage {
+	if _, err := c.Plan(t.Context(), api.CheckOptions{AllowOutage: true}); err != nil || !f.check.AllowOutage {
 		t.Errorf("Plan: %v, %+v", err, f.check)
 	}
 	if got := strings.Join(f.seen(), " "); got != "pause resume retry rollback commit start plan" {
 		t.Errorf("the server was asked for: %s", got)
 	}
 	f.fail = &upgrade.Refusal{Kind: upgrade.Conflict, Reason: "NotFailed", Message: "run r1 is finished", Remedy: "look"}
-	_, retried := c.Retry(t.Context(), upgrade.RetryOptions{})
-	_, rolledBack := c.Rollback(t.Context(), upgrade.RollbackOptions{})
+	_, retried := c.Retry(t.Context(), api.RetryOptions{})
+	_, rolledBack := c.Rollback(t.Context(), api.RollbackOptions{})
 	for verb, err := range map[string]error{"pause": c.Pause(t.Context()), "resume": c.Resume(t.Context()), "retry": retried,
 		"rollback": rolledBack, "commit": c.Commit(t.Context())} {
 		var no *upgrade.Refusal
@@ -206,9 +207,9 @@ func TestClientOptionsArrive(t *testing.T) {
 	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, cfg)).URL}, Retries: -1})
 	skip, gone := []string{"store-space", "b"}, []string{"m3", "m4"}
 	upload := httpapi.UploadOptions{Digest: archive.DigestOf([]byte("zip")), Skip: skip, Forget: gone, Replace: "r1"}
-	uploaded := upgrade.StageOptions{By: "jane", Size: 3, Digest: upload.Digest, Skip: skip, Forget: gone, Replace: "r1"}
+	uploaded := api.StageOptions{By: "jane", Size: 3, Digest: upload.Digest, Skip: skip, Forget: gone, Replace: "r1"}
 	start := upgrade.StartOptions{By: "jane", Plan: "5d1e90", Skip: skip, AllowOutage: true, Forget: gone, PauseAfter: 2}
-	check := upgrade.CheckOptions{Skip: skip, AllowOutage: true, Forget: gone, Replace: "r1", Probe: true}
+	check := api.CheckOptions{Skip: skip, AllowOutage: true, Forget: gone, Replace: "r1", Probe: true}
 	for name, call := range map[string]func() (want, got any, err error){
 		"Stage": func() (any, any, error) {
 			_, err := c.Stage(t.Context(), strings.NewReader("zip"), 3, upload)
@@ -227,7 +228,7 @@ func TestClientOptionsArrive(t *testing.T) {
 			return check, f.check, err
 		},
 	} {
-		f.upload, f.start, f.check = upgrade.StageOptions{}, upgrade.StartOptions{}, upgrade.CheckOptions{}
+		f.upload, f.start, f.check = api.StageOptions{}, upgrade.StartOptions{}, api.CheckOptions{}
 		if want, got, err := call(); err != nil || !cmp.Equal(want, got) {
 			t.Errorf("%s: %v\n%s", name, err, cmp.Diff(want, got))
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -225,11 +226,11 @@ func TestOptions(t *testing.T) {
 		t.Errorf("refused runs were started: %v", f.seen()[before:])
 	}
 	do(h, "POST", "/api/v3/system/upgrade/check?skip=x", `{"sums":"YQ==","size":7}`)
-	if want := (upgrade.CheckOptions{Head: &archive.Head{Sums: []byte("a"), Size: 7}, Skip: []string{"x"}}); !cmp.Equal(f.check, want) {
+	if want := (api.CheckOptions{Head: &archive.Head{Sums: []byte("a"), Size: 7}, Skip: []string{"x"}}); !cmp.Equal(f.check, want) {
 		t.Error(cmp.Diff(f.check, want))
 	}
 	do(h, "GET", "/api/v3/system/upgrade/plan?skip=x&skip=y", "")
-	if want := (upgrade.CheckOptions{Skip: []string{"x", "y"}}); !cmp.Equal(f.check, want) {
+	if want := (api.CheckOptions{Skip: []string{"x", "y"}}); !cmp.Equal(f.check, want) {
 		t.Error(cmp.Diff(f.check, want))
 	}
 	if r := do(h, "POST", "/api/v3/system/upgrade/check", `{"sums":"`+strings.Repeat("A", 3<<20)+`"}`); r.StatusCode != 413 {

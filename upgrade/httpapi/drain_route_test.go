@@ -8,12 +8,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // drainable is an Upgrader in which the drain of the member "slow" is pending, and any other succeeds.
 type drainable struct{ *fake }
 
-func (f drainable) Drain(_ context.Context, o upgrade.DrainOptions) error {
+func (f drainable) Drain(_ context.Context, o api.DrainOptions) error {
 	if o.Member == "slow" {
 		return &upgrade.Refusal{Kind: upgrade.Busy, Reason: reasons.DrainPending, Message: "slow is busy"}
 	}

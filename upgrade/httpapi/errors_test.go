@@ -11,13 +11,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 func TestErrors(t *testing.T) {
-	checks := []upgrade.Check{{ID: "binary-writable", Title: "provd is not writable.", Fix: upgrade.Fix{Text: "Give it to its user.", Command: "chown"}}}
+	checks := []api.Check{{ID: "binary-writable", Title: "provd is not writable.", Fix: api.Fix{Text: "Give it to its user.", Command: "chown"}}}
 	for _, c := range []struct {
 		err    error
 		status int
@@ -134,7 +136,7 @@ func TestStatusOfEveryState(t *testing.T) {
 	f := staged()
 	h := handler(t, config(f))
 	for _, s := range []tracking.Status{tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {
-		f.set("", func(r *tracking.Run) { r.Status = s })
+		f.set("", func(r *runstate.Run) { r.Status = s })
 		if got := text(t, do(h, "GET", "/api/v3/profiles/rackn-system-upgrade-tracking/params/status", "")); got != `"`+string(s)+`"` {
 			t.Errorf("%s: %s", s, got)
 		}

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -83,7 +84,7 @@ func ExampleClient_Stage() {
 // Watch continues across server restarts, and then yields the lines that it missed.
 func ExampleClient_Watch() {
 	orchestrator := staged()
-	orchestrator.set("m1 runs 4.12.0", func(r *tracking.Run) { r.Status = tracking.Finished })
+	orchestrator.set("m1 runs 4.12.0", func(r *runstate.Run) { r.Status = tracking.Finished })
 	h, err := httpapi.New(config(orchestrator))
 	if err != nil {
 		log.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -27,33 +28,33 @@ type fake struct {
 	httpapi.Upgrader // nil; a test that needs another method wraps the fake
 
 	mu      sync.Mutex
-	record  tracking.Run
+	record  runstate.Run
 	changed chan struct{}
 	stale   bool
 	members []upgrade.StatusMember
-	checks  []upgrade.Check
+	checks  []api.Check
 	calls   []string
 	waiting chan struct{} // if not nil, signalled by each Wait that blocks
 
 	// Overrides of the default results.
-	stage     func(ctx context.Context, body io.Reader, o upgrade.StageOptions) (upgrade.Staged, error)
+	stage     func(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error)
 	blob      func(ctx context.Context) (io.ReadSeekCloser, int64, error)
 	fail      error // returned by every method but Wait
 	installed bool
 
-	check    upgrade.CheckOptions    // of the last Check or Plan
-	start    upgrade.StartOptions    // of the last Start
-	retry    upgrade.RetryOptions    // of the last Retry
-	rollback upgrade.RollbackOptions // of the last Rollback
-	commit   upgrade.CommitOptions   // of the last Commit
-	pause    upgrade.PauseOptions    // of the last Pause or Resume
-	upload   upgrade.StageOptions    // of the last Stage or StageAndStart
+	check    api.CheckOptions     // of the last Check or Plan
+	start    upgrade.StartOptions // of the last Start
+	retry    api.RetryOptions     // of the last Retry
+	rollback api.RollbackOptions  // of the last Rollback
+	commit   api.CommitOptions    // of the last Commit
+	pause    api.PauseOptions     // of the last Pause or Resume
+	upload   api.StageOptions     // of the last Stage or StageAndStart
 }
 
 var at = time.Date(2026, 11, 22, 12, 2, 41, 0, time.UTC)
 
 // set changes the record, with one line of the transcript if text is not empty.
-func (f *fake) set(text string, change func(*tracking.Run)) {
+func (f *fake) set(text string, change func(*runstate.Run)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(&f.record)
@@ -81,9 +82,9 @@ func (f *fake) seen() []string {
 	return append([]string(nil), f.calls...)
 }
 
-func (f *fake) Stage(ctx context.Context, body io.Reader, o upgrade.StageOptions) (upgrade.Staged, error) {
+func (f *fake) Stage(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error) {
 	if err := f.called("stage"); err != nil {
-		return upgrade.Staged{}, err
+		return api.Staged{}, err
 	}
 	f.mu.Lock()
 	f.upload = o
@@ -95,18 +96,18 @@ func (f *fake) Stage(ctx context.Context, body io.Reader, o upgrade.StageOptions
 }
 
 // take reads body as an orchestrator would: into a store that wraps its errors.
-func take(body io.Reader) (upgrade.Staged, error) {
+func take(body io.Reader) (api.Staged, error) {
 	h := sha256.New()
 	n, err := io.Copy(h, body)
 	if err != nil {
-		return upgrade.Staged{}, fmt.Errorf("upgrade: stage: %w", err)
+		return api.Staged{}, fmt.Errorf("upgrade: stage: %w", err)
 	}
-	return upgrade.Staged{Run: "r1", Release: archive.Release{
+	return api.Staged{Run: "r1", Release: archive.Release{
 		Manifest: archive.Manifest{Product: "provd", Version: "4.12.0"},
 		Archive:  archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil))), Size: n}}, nil
 }
 
-func (f *fake) StageAndStart(ctx context.Context, body io.Reader, o upgrade.StageOptions) (upgrade.Staged, error) {
+func (f *fake) StageAndStart(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error) {
 	s, err := f.Stage(ctx, body, o)
 	if err != nil {
 		return s, err
@@ -121,58 +122,58 @@ func (f *fake) Start(_ context.Context, o upgrade.StartOptions) (string, error) 
 	return "r1", f.called("start")
 }
 
-func (f *fake) Retry(_ context.Context, o upgrade.RetryOptions) (string, error) {
+func (f *fake) Retry(_ context.Context, o api.RetryOptions) (string, error) {
 	f.mu.Lock()
 	f.retry = o
 	f.mu.Unlock()
 	return "r2", f.called("retry")
 }
 
-func (f *fake) Rollback(_ context.Context, o upgrade.RollbackOptions) (string, error) {
+func (f *fake) Rollback(_ context.Context, o api.RollbackOptions) (string, error) {
 	f.mu.Lock()
 	f.rollback = o
 	f.mu.Unlock()
 	return "r3", f.called("rollback")
 }
 
-func (f *fake) Commit(_ context.Context, o upgrade.CommitOptions) error {
+func (f *fake) Commit(_ context.Context, o api.CommitOptions) error {
 	f.mu.Lock()
 	f.commit = o
 	f.mu.Unlock()
 	return f.called("commit")
 }
 
-func (f *fake) Pause(_ context.Context, o upgrade.PauseOptions) error {
+func (f *fake) Pause(_ context.Context, o api.PauseOptions) error {
 	f.mu.Lock()
 	f.pause = o
 	f.mu.Unlock()
 	return f.called("pause")
 }
 
-func (f *fake) Resume(_ context.Context, o upgrade.PauseOptions) error {
+func (f *fake) Resume(_ context.Context, o api.PauseOptions) error {
 	f.mu.Lock()
 	f.pause = o
 	f.mu.Unlock()
 	return f.called("resume")
 }
 
-func (f *fake) Unstage(context.Context, upgrade.UnstageOptions) error { return f.called("unstage") }
+func (f *fake) Unstage(context.Context, api.UnstageOptions) error { return f.called("unstage") }
 
-func (f *fake) Check(_ context.Context, o upgrade.CheckOptions) (upgrade.CheckReport, error) {
+func (f *fake) Check(_ context.Context, o api.CheckOptions) (api.CheckReport, error) {
 	f.mu.Lock()
 	f.check = o
 	f.mu.Unlock()
-	return upgrade.CheckReport{Ready: true, Product: "provd", Version: "4.11.2", Checks: f.checks}, f.called("check")
+	return api.CheckReport{Ready: true, Product: "provd", Version: "4.11.2", Checks: f.checks}, f.called("check")
 }
 
-func (f *fake) Plan(_ context.Context, o upgrade.CheckOptions) (upgrade.PlanReport, error) {
+func (f *fake) Plan(_ context.Context, o api.CheckOptions) (api.PlanReport, error) {
 	f.mu.Lock()
 	f.check = o
 	f.mu.Unlock()
-	return upgrade.PlanReport{ID: "5d1e90", Ready: true, Problems: f.checks}, f.called("plan")
+	return api.PlanReport{ID: "5d1e90", Ready: true, Problems: f.checks}, f.called("plan")
 }
 
-func (f *fake) Record(context.Context) (tracking.Run, error) {
+func (f *fake) Record(context.Context) (runstate.Run, error) {
 	err := f.called("record")
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -183,14 +184,14 @@ func (f *fake) Status(context.Context) (upgrade.Status, error) {
 	err := f.called("status")
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := upgrade.Status{Schema: upgrade.StatusSchema, ObservedAt: time.Now(), Stale: f.stale, Revision: f.record.Rev,
+	s := upgrade.Status{Schema: api.StatusSchema, ObservedAt: time.Now(), Stale: f.stale, Revision: f.record.Rev,
 		Product: "provd", Status: "none",
-		Transcript: upgrade.StatusTranscript{Total: f.record.Lines, Lines: append([]tracking.Line(nil), f.record.Log...)}}
+		Transcript: api.StatusTranscript{Total: f.record.Lines, Lines: append([]tracking.Line(nil), f.record.Log...)}}
 	if f.record.Status != tracking.None {
 		s.Status = string(f.record.Status)
 	}
 	if f.record.ID != "" {
-		s.Run = &upgrade.StatusRun{ID: f.record.ID}
+		s.Run = &api.StatusRun{ID: f.record.ID}
 	}
 	for _, t := range f.record.Turns {
 		s.Members = append(s.Members, upgrade.StatusMember{ID: t.Member, State: string(t.State)})
@@ -221,8 +222,8 @@ func (f *fake) Wait(ctx context.Context, since tracking.Revision) (tracking.Revi
 	}
 }
 
-func (f *fake) PeerReport(context.Context) (upgrade.PeerReport, error) {
-	return upgrade.PeerReport{Member: "m1", Boot: "b1", Version: "4.11.2", Ready: true, At: at}, f.called("report")
+func (f *fake) PeerReport(context.Context) (peerapi.Report, error) {
+	return peerapi.Report{Member: "m1", Boot: "b1", Version: "4.11.2", Ready: true, At: at}, f.called("report")
 }
 
 func (f *fake) PeerLook(context.Context) error { return f.called("look") }
@@ -240,8 +241,8 @@ func (f *fake) PeerQuestion(_ context.Context, question json.RawMessage) (json.R
 	return question, f.called("question")
 }
 
-func (f *fake) PeerFeed(context.Context, bool) (api.SignedFeed, error) {
-	return api.SignedFeed{}, f.called("feed")
+func (f *fake) PeerFeed(context.Context, bool) (peerapi.SignedFeed, error) {
+	return peerapi.SignedFeed{}, f.called("feed")
 }
 
 func (f *fake) PeerEndBake(context.Context) error { return f.called("end bake") }
@@ -253,9 +254,9 @@ func (f *fake) MaxArchive() int64 { return archive.DefaultMaxSize }
 // staged is a fake with something staged.
 func staged() *fake {
 	f := &fake{}
-	f.set("staged", func(r *tracking.Run) {
+	f.set("staged", func(r *runstate.Run) {
 		r.ID, r.Status = "r1", tracking.Staged
-		r.Archive = tracking.Archive{Version: "4.12.0", Digest: "sha256:73cb"}
+		r.Archive = runstate.Archive{Version: "4.12.0", Digest: "sha256:73cb"}
 	})
 	return f
 }

@@ -48,8 +48,8 @@ func (s *subscriber) SetPolicy(_ context.Context, p api.FeedPolicy) (api.FeedPol
 	return p, s.do("policy")
 }
 
-func (s *subscriber) PeerFeed(context.Context, bool) (api.SignedFeed, error) {
-	return api.SignedFeed{}, s.do("pass")
+func (s *subscriber) PeerFeed(context.Context, bool) (peerapi.SignedFeed, error) {
+	return peerapi.SignedFeed{}, s.do("pass")
 }
 
 func subscribed(t *testing.T, rights string) (*subscriber, http.Handler) {

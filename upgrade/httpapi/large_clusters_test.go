@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -29,7 +28,7 @@ type reporting struct {
 	report api.CheckReport
 }
 
-func (r reporting) Check(context.Context, upgrade.CheckOptions) (upgrade.CheckReport, error) {
+func (r reporting) Check(context.Context, api.CheckOptions) (api.CheckReport, error) {
 	return r.report, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -33,9 +34,9 @@ func TestRefusedWhileSending(t *testing.T) {
 		{"unread", plain, time.Nanosecond, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := &fake{stage: func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+			f := &fake{stage: func(_ context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 				_, _ = io.CopyN(io.Discard, body, c.reads)
-				return upgrade.Staged{}, full
+				return api.Staged{}, full
 			}}
 			s := serve(t, c.middleware(handler(t, config(f))))
 			cl := client(t, httpapi.ClientConfig{Servers: []string{s.URL}, HTTP: &http.Client{Transport: &http.Transport{ExpectContinueTimeout: c.wait}}})

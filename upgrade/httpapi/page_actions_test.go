@@ -23,15 +23,15 @@ func TestPageExplainsRefusals(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
-	f.setPlan(upgrade.PlanReport{ID: "p1", To: "1.1.0", Problems: []upgrade.Check{{
-		ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "systemd does not start the server again <b>ever</b>",
-		Fix: upgrade.Fix{Text: "Set Restart=always.", Command: "systemctl edit raftkvd", Where: "m2"}}}}, nil)
+	f.setPlan(api.PlanReport{ID: "p1", To: "1.1.0", Problems: []api.Check{{
+		ID: "restart-policy", Member: "m2", Severity: api.Blocker, Title: "systemd does not start the server again <b>ever</b>",
+		Fix: api.Fix{Text: "Set Restart=always.", Command: "systemctl edit raftkvd", Where: "m2"}}}}, nil)
 	b := openPage(t, showing(t, f))
 	b.Click("Start")
 	b.AwaitText("The upgrade cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
 	look(t, b, "not-ready", func(string) {})
 	b.Click("Back")
-	f.setPlan(upgrade.PlanReport{ID: "p2", To: "1.1.0", Ready: true},
+	f.setPlan(api.PlanReport{ID: "p2", To: "1.1.0", Ready: true},
 		&upgrade.Refusal{Kind: upgrade.Conflict, Reason: "PlanChanged", Message: "the plan is another one by now", Remedy: "look at it again"})
 	b.Click("Start")
 	b.AwaitText("What to expect")
@@ -43,7 +43,7 @@ func TestPageExplainsRefusals(t *testing.T) {
 func TestPageRollbackMatchesItsDialog(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["finished"]
-	status.Rollback = &upgrade.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
+	status.Rollback = &api.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
 	status.Members[2].Version, status.Members[2].Expected = "1.2.0", "1.1.0"
 	status.Feed = &api.StatusFeed{WithdrawnReleases: map[string]string{"1.0.0": "corrupts data"}}
 	f := newShown(status)
@@ -65,7 +65,7 @@ func TestPageRollbackMatchesItsDialog(t *testing.T) {
 func TestPageRollsBackToTheLastGoodRelease(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["finished"]
-	status.Rollback = &upgrade.StatusRollback{
+	status.Rollback = &api.StatusRollback{
 		To: "1.0.0", Members: []string{"m1", "m2", "m3"}, ByName: []string{"0.9.0"}, LastGood: "0.9.0",
 	}
 	status.Alarms = []api.Alarm{{Source: "canary", Version: "1.1.0", Text: "fails its requests"}}
@@ -92,8 +92,8 @@ func TestPageStartsWithOptions(t *testing.T) {
 	status := fleetState(30, 0, 0)
 	status.Status, status.Actions, status.Waves = "staged", []string{"start"}, nil
 	f := newShown(status)
-	f.setPlan(upgrade.PlanReport{ID: "p", To: "1.1.0", Problems: []upgrade.Check{
-		{ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "nothing starts it again", Skippable: true}}}, nil)
+	f.setPlan(api.PlanReport{ID: "p", To: "1.1.0", Problems: []api.Check{
+		{ID: "restart-policy", Member: "m2", Severity: api.Blocker, Title: "nothing starts it again", Skippable: true}}}, nil)
 	b := openPage(t, showing(t, f))
 	b.Click("Start")
 	b.AwaitText("The upgrade cannot start yet")
@@ -255,7 +255,7 @@ func TestPageUploads(t *testing.T) {
 	}
 	b.AwaitText("Verifying <b>.zip", "3 KiB of 3 KiB")
 	f.answer <- &upgrade.Refusal{Kind: upgrade.NotReady, Reason: "PrerequisiteFailed", Message: "a check fails",
-		Checks: []upgrade.Check{{ID: "next-start", Severity: upgrade.Blocker, Title: "it would not start", Skippable: true}}}
+		Checks: []api.Check{{ID: "next-start", Severity: api.Blocker, Title: "it would not start", Skippable: true}}}
 	b.Tick("Skip the check next-start")
 	b.Click("Upload again")
 	if got := <-f.got; got != "3072 bytes, skip [next-start]" {
@@ -274,7 +274,7 @@ type uploads struct {
 	answer chan error
 }
 
-func (f *uploads) Stage(ctx context.Context, body io.Reader, o upgrade.StageOptions) (upgrade.Staged, error) {
+func (f *uploads) Stage(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error) {
 	n, _ := io.Copy(io.Discard, body)
 	select {
 	case f.got <- fmt.Sprintf("%d bytes, skip %v", n, o.Skip):
@@ -282,9 +282,9 @@ func (f *uploads) Stage(ctx context.Context, body io.Reader, o upgrade.StageOpti
 	}
 	select {
 	case err := <-f.answer:
-		return upgrade.Staged{Run: "r1"}, err
+		return api.Staged{Run: "r1"}, err
 	case <-ctx.Done():
-		return upgrade.Staged{}, ctx.Err()
+		return api.Staged{}, ctx.Err()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -17,7 +18,7 @@ type pageFake struct {
 	*fake
 	mu     sync.Mutex
 	status upgrade.Status
-	plan   upgrade.PlanReport
+	plan   api.PlanReport
 	no     error // returned by Start
 	past   []tracking.Ending
 	starts chan upgrade.StartOptions
@@ -31,8 +32,8 @@ func newShown(s upgrade.Status) *pageFake {
 
 // show makes s the status, and wakes the page's poll.
 func (f *pageFake) show(s upgrade.Status) {
-	f.set("", func(r *tracking.Run) {
-		s.Schema, s.ObservedAt, s.Revision = upgrade.StatusSchema, time.Now(), r.Rev+1
+	f.set("", func(r *runstate.Run) {
+		s.Schema, s.ObservedAt, s.Revision = api.StatusSchema, time.Now(), r.Rev+1
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.status = s
@@ -51,11 +52,11 @@ func (f *pageFake) Status(context.Context) (upgrade.Status, error) {
 }
 
 // Plan reports that a skippable check passes once it is skipped.
-func (f *pageFake) Plan(_ context.Context, o upgrade.CheckOptions) (upgrade.PlanReport, error) {
+func (f *pageFake) Plan(_ context.Context, o api.CheckOptions) (api.PlanReport, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.plan
-	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(c upgrade.Check) bool { return slices.Contains(o.Skip, c.ID) })
+	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(c api.Check) bool { return slices.Contains(o.Skip, c.ID) })
 	p.Ready, p.ID = len(p.Problems) == 0, p.ID+o.Rollout.Waves
 	return p, f.called("plan")
 }
@@ -73,7 +74,7 @@ func pastRuns() []tracking.Ending {
 }
 
 // setPlan sets the result of Plan and the error of Start.
-func (f *pageFake) setPlan(plan upgrade.PlanReport, no error) {
+func (f *pageFake) setPlan(plan api.PlanReport, no error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.plan, f.no = plan, no
@@ -104,7 +105,7 @@ func turn(began, left, back, ended float64) *api.StatusTurn {
 func fleetState(n, done, busy int) upgrade.Status {
 	s := pageStates()["working"]
 	s.Product, s.Members, s.Fleet, s.Left = "shop", nil, &api.StatusFleet{CatchingUp: []string{}}, 4*time.Minute
-	s.Progress = upgrade.Progress{Done: done, Total: n}
+	s.Progress = api.Progress{Done: done, Total: n}
 	s.Waves = &api.Waves{Rollout: tracking.Rollout{Waves: "1,5%,25%"}, Sizes: []int{1, 50, 250, 250, 250, 198, 1}, Current: 4}
 	for i := range n {
 		m := upgrade.StatusMember{ID: fmt.Sprintf("m%d", i+1), Role: "member", Healthy: true, Version: "1.0.0", State: "pending",
@@ -136,8 +137,8 @@ func pageStates() map[string]upgrade.Status {
 		}
 		return all
 	}
-	lines := func(texts ...string) upgrade.StatusTranscript {
-		t := upgrade.StatusTranscript{Total: len(texts)}
+	lines := func(texts ...string) api.StatusTranscript {
+		t := api.StatusTranscript{Total: len(texts)}
 		for i, text := range texts {
 			t.Lines = append(t.Lines, tracking.Line{Seq: i + 1, At: time.Now().Add(time.Duration(i-len(texts)) * 7 * time.Second), Member: text[:2], Type: "member.moved", Text: text})
 		}
@@ -147,9 +148,9 @@ func pageStates() map[string]upgrade.Status {
 		return upgrade.Status{
 			MaxArchive: 1 << 20,
 			ObservedBy: "m1", Product: "raftkvd", Status: status, Actions: actions, ProgramPath: "/opt/raftkvd/raftkvd",
-			Run:      &upgrade.StatusRun{ID: "r1", Kind: "upgrade", From: "1.0.0", To: "1.1.0", StartedBy: "admin", StartedAt: ago(40 * time.Second), SignedBy: []string{"8F12"}},
+			Run:      &api.StatusRun{ID: "r1", Kind: "upgrade", From: "1.0.0", To: "1.1.0", StartedBy: "admin", StartedAt: ago(40 * time.Second), SignedBy: []string{"8F12"}},
 			Members:  members(nil),
-			Progress: upgrade.Progress{Total: 3}, Transcript: lines("m1 started the upgrade to 1.1.0", "m2 restarts into 1.1.0", "m2 runs 1.1.0, and is well"),
+			Progress: api.Progress{Total: 3}, Transcript: lines("m1 started the upgrade to 1.1.0", "m2 restarts into 1.1.0", "m2 runs 1.1.0, and is well"),
 		}
 	}
 	all := map[string]upgrade.Status{}
@@ -161,7 +162,7 @@ func pageStates() map[string]upgrade.Status {
 	all["offered"] = offered
 
 	none := base("none", "stage", "rollback", "commit")
-	none.Run, none.Transcript, none.Progress = nil, upgrade.StatusTranscript{}, upgrade.Progress{}
+	none.Run, none.Transcript, none.Progress = nil, api.StatusTranscript{}, api.Progress{}
 	none.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		for _, m := range []*upgrade.StatusMember{m1, m2, m3} {
 			m.Version, m.Previous = "1.1.0", some("1.0.0")
@@ -180,7 +181,7 @@ func pageStates() map[string]upgrade.Status {
 	all["migrating"] = migrating
 
 	staged := base("staged", "start", "unstage")
-	staged.Progress, staged.Transcript = upgrade.Progress{}, lines("m1 holds 1.1.0", "m2 holds 1.1.0", "m3 holds 1.1.0")
+	staged.Progress, staged.Transcript = api.Progress{}, lines("m1 holds 1.1.0", "m2 holds 1.1.0", "m3 holds 1.1.0")
 	staged.Members = members(func(m1, m2, m3 *upgrade.StatusMember) { m1.Holds, m2.Holds, m3.Holds = true, true, true })
 	all["staged"] = staged
 
@@ -219,7 +220,7 @@ func pageStates() map[string]upgrade.Status {
 	all["paused"] = paused
 
 	wave := base("working", "pause", "unstage")
-	wave.Run.BackTo, wave.Progress = some("1.0.0"), upgrade.Progress{Done: 1, Skipped: 1, Total: 5}
+	wave.Run.BackTo, wave.Progress = some("1.0.0"), api.Progress{Done: 1, Skipped: 1, Total: 5}
 	wave.Waves = &api.Waves{Rollout: tracking.Rollout{Waves: "1,3"}, Sizes: []int{1, 3, 1}, Current: 2, AtOnce: 3, Failed: []string{"m4"}}
 	wave.Members = append(slices.Clone(working.Members), working.Members[2], working.Members[2])
 	wave.Members[3] = upgrade.StatusMember{ID: "m4", Healthy: true, Version: "1.0.0", State: "failed", Message: some("put 1.0.0 back")}

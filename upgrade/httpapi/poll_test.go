@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -24,7 +25,7 @@ func TestETags(t *testing.T) {
 	f := staged()
 	h := handler(t, config(f))
 	for _, path := range []string{statusPath, statusPath + "?view=2", profilePath, profilePath + "/params", profilePath + "/params/status", "/api/v3/profiles"} {
-		f.set("", func(r *tracking.Run) { r.Status = tracking.Staged })
+		f.set("", func(r *runstate.Run) { r.Status = tracking.Staged })
 		tag := do(h, "GET", path, "").Header.Get("ETag")
 		if head := do(h, "HEAD", path, "").Header.Get("ETag"); tag == "" || head != tag {
 			t.Errorf("%s: GET says %s, HEAD %s", path, tag, head)
@@ -45,7 +46,7 @@ func TestETags(t *testing.T) {
 				t.Errorf("%s: 304 with %v", path, r.Header)
 			}
 		}
-		f.set("", func(r *tracking.Run) { r.Status = tracking.Working })
+		f.set("", func(r *runstate.Run) { r.Status = tracking.Working })
 		if now := do(h, "GET", path, "").Header.Get("ETag"); now == tag {
 			t.Errorf("%s: the tag stays %s", path, tag)
 		}
@@ -141,11 +142,11 @@ func TestWaitWakesAtOnce(t *testing.T) {
 		f := staged()
 		s := serve(t, handler(t, config(f)))
 		answer := held(t, f, s.URL, path)
-		f.set("", func(*tracking.Run) {}) // changes only the status view
+		f.set("", func(*runstate.Run) {}) // changes only the status view
 		if path != statusPath+"?view=2" {
 			<-f.waiting // waiting again, since this view has not changed
 		}
-		f.set("claimed", func(r *tracking.Run) { r.Status = tracking.Working })
+		f.set("claimed", func(r *runstate.Run) { r.Status = tracking.Working })
 		r := <-answer
 		if body := text(t, r); r.StatusCode != 200 || path != statusPath+"?view=2" && !strings.Contains(body, "working") {
 			t.Errorf("%s: %s %s", path, r.Status, body)
@@ -156,7 +157,7 @@ func TestWaitWakesAtOnce(t *testing.T) {
 func TestWaitForARemovedResource(t *testing.T) {
 	f := staged()
 	answer := held(t, f, serve(t, handler(t, config(f))).URL, profilePath)
-	f.set("", func(r *tracking.Run) { r.Status = tracking.None })
+	f.set("", func(r *runstate.Run) { r.Status = tracking.None })
 	if r := <-answer; r.StatusCode != 404 {
 		t.Errorf("%s", r.Status)
 	}
@@ -236,7 +237,7 @@ func TestWaitGoesOnAfterARestart(t *testing.T) {
 	drains.Store(&again) // the new process's channel
 	close(draining)
 	<-f.waiting // asked again
-	f.set("claimed", func(r *tracking.Run) { r.Status = tracking.Working })
+	f.set("claimed", func(r *runstate.Run) { r.Status = tracking.Working })
 	if r := <-answer; r.StatusCode != 200 || !strings.Contains(text(t, r), "working") {
 		t.Errorf("%s", r.Status)
 	}
@@ -253,7 +254,7 @@ func TestWaitOutlastsTheServersTimeouts(t *testing.T) {
 	defer s.Close()
 	answer := held(t, f, s.URL, profilePath)
 	time.Sleep(1200 * time.Millisecond) // past both
-	f.set("claimed", func(r *tracking.Run) { r.Status = tracking.Working })
+	f.set("claimed", func(r *runstate.Run) { r.Status = tracking.Working })
 	if r := <-answer; r.StatusCode != 200 || !strings.Contains(text(t, r), "working") {
 		t.Errorf("%s", r.Status)
 	}

@@ -13,9 +13,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -49,22 +51,22 @@ func late[T any](ctx context.Context, s *slow, read func(context.Context) (T, er
 func (s *slow) Status(ctx context.Context) (upgrade.Status, error) {
 	return late(ctx, s, s.fake.Status)
 }
-func (s *slow) Record(ctx context.Context) (tracking.Run, error) { return late(ctx, s, s.fake.Record) }
+func (s *slow) Record(ctx context.Context) (runstate.Run, error) { return late(ctx, s, s.fake.Record) }
 
 func (s *slow) History(ctx context.Context) ([]tracking.Ending, error) {
 	r, err := s.Record(ctx)
 	return []tracking.Ending{{Text: string(r.Status)}}, err
 }
 
-func (s *slow) Check(context.Context, upgrade.CheckOptions) (upgrade.CheckReport, error) {
+func (s *slow) Check(context.Context, api.CheckOptions) (api.CheckReport, error) {
 	s.checks.Add(1)
 	<-s.checked
-	return upgrade.CheckReport{}, nil
+	return api.CheckReport{}, nil
 }
 
-func (s *slow) Plan(ctx context.Context, o upgrade.CheckOptions) (upgrade.PlanReport, error) {
+func (s *slow) Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, error) {
 	_, err := s.Check(ctx, o)
-	return upgrade.PlanReport{}, err
+	return api.PlanReport{}, err
 }
 
 // handler treats requests with "Who: viewer" as read-only, and permits everything to all others.
@@ -125,7 +127,7 @@ func TestManyWait(t *testing.T) {
 					}
 				}
 				s.reads.Store(0)
-				s.set("begun", func(r *tracking.Run) { r.Status = tracking.Working })
+				s.set("begun", func(r *runstate.Run) { r.Status = tracking.Working })
 				for _, codes := range crowds {
 					if got, want := codes(), fmt.Sprint(map[int]int{200: httpapi.MaxWaiting}); got != want {
 						t.Errorf("answers: %s, want %s", got, want)
@@ -170,7 +172,7 @@ func TestSharedReadIsFresh(t *testing.T) {
 		s.takes.Store(int64(time.Hour))
 		defer crowd(h, 1, "GET", statusPath)()
 		s.takes.Store(0)
-		s.set("begun", func(r *tracking.Run) { r.Status = tracking.Working })
+		s.set("begun", func(r *runstate.Run) { r.Status = tracking.Working })
 		began := time.Now()
 		if got := text(t, do(h, "GET", statusPath, "")); !strings.Contains(got, "working") || time.Since(began) > time.Second {
 			t.Errorf("after %v: %s", time.Since(began), got)
@@ -235,7 +237,7 @@ func TestWatchAboveTheLongPollLimit(t *testing.T) {
 				}
 				return w.Result(), nil
 			})}})
-		time.AfterFunc(10*time.Second, func() { s.set("done", func(r *tracking.Run) { r.Status = tracking.Finished }) })
+		time.AfterFunc(10*time.Second, func() { s.set("done", func(r *runstate.Run) { r.Status = tracking.Finished }) })
 		var got []string
 		for e, err := range cl.Watch(t.Context(), httpapi.WatchOptions{}) {
 			if err != nil {
@@ -255,7 +257,7 @@ func TestClientAsksAgainWhenBusy(t *testing.T) {
 		busy := status(429, "{}")
 		s := &script{steps: []step{busy, status(200, "{}"), busy, statusStep(6, "finished", "r1", 0, 1, 0), busy}}
 		cl := client(t, httpapi.ClientConfig{Servers: []string{"http://a"}, HTTP: &http.Client{Transport: s}})
-		if _, err := cl.Check(t.Context(), upgrade.CheckOptions{}); err != nil {
+		if _, err := cl.Check(t.Context(), api.CheckOptions{}); err != nil {
 			t.Fatal("check:", err)
 		}
 		for _, err := range cl.Watch(t.Context(), httpapi.WatchOptions{}) {
@@ -300,7 +302,7 @@ func TestPageAboveTheLongPollLimit(t *testing.T) {
 	if text := b.Text(); !strings.Contains(text, "Connected to m1") {
 		t.Errorf("after a 429 it says\n%s", text)
 	}
-	status.Run = &upgrade.StatusRun{ID: "r2", Kind: "upgrade", From: "1.0.0", To: "1.2.0"}
+	status.Run = &api.StatusRun{ID: "r2", Kind: "upgrade", From: "1.0.0", To: "1.2.0"}
 	f.show(status)
 	close(goOn)
 	b.AwaitText("1.2.0")

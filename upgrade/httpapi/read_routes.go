@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
@@ -27,7 +27,7 @@ func (h *Handler) status(c *call) (reply, error) {
 		return reply{}, badRequest("there is no view %q; the views are 1, the profile, and 2, the status", asked)
 	}
 
-	show := h.profileView(func(p tracking.Profile) (any, error) { return p, nil })
+	show := h.profileView(func(p runstate.Profile) (any, error) { return p, nil })
 	askedByHeader := asked == "" && accepts(c.r, statusMediaType)
 	if asked == "2" || askedByHeader {
 		show = h.statusView(c.r)
@@ -81,8 +81,8 @@ func (h *Handler) sharedStatus(ctx context.Context, group *readers) (api.Status,
 // readProfiles returns the current upgrade's status as a list of one "profile", the format that clients of the product
 // Digital Rebar Provision expect. The list is empty if there is no upgrade. It is redacted if g is the group of
 // read-only callers.
-func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Profile, error) {
-	return g.profiles.do(ctx, func(ctx context.Context) ([]tracking.Profile, error) {
+func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]runstate.Profile, error) {
+	return g.profiles.do(ctx, func(ctx context.Context) ([]runstate.Profile, error) {
 		run, err := h.c.Upgrader.Internal().Record(ctx)
 		if err != nil {
 			return nil, err
@@ -92,9 +92,9 @@ func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Prof
 		}
 		p, ok := run.Profile()
 		if !ok {
-			return []tracking.Profile{}, nil
+			return []runstate.Profile{}, nil
 		}
-		return []tracking.Profile{p}, nil
+		return []runstate.Profile{p}, nil
 	})
 }
 
@@ -111,7 +111,7 @@ func (h *Handler) profiles(c *call) (reply, error) {
 
 // profile serves GET profiles/NAME, the status in Digital Rebar's format.
 func (h *Handler) profile(c *call) (reply, error) {
-	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
+	return h.read(c, h.profileView(func(p runstate.Profile) (any, error) {
 		return p, checkProfileName(c, p)
 	}))
 }
@@ -119,14 +119,14 @@ func (h *Handler) profile(c *call) (reply, error) {
 // params serves GET profiles/NAME/params: the upgrade's status as key-value pairs, for clients of Digital Rebar
 // Provision.
 func (h *Handler) params(c *call) (reply, error) {
-	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
+	return h.read(c, h.profileView(func(p runstate.Profile) (any, error) {
 		return p.Params, checkProfileName(c, p)
 	}))
 }
 
 // param serves GET profiles/NAME/params/KEY: one field of the upgrade's status, for clients of Digital Rebar Provision.
 func (h *Handler) param(c *call) (reply, error) {
-	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
+	return h.read(c, h.profileView(func(p runstate.Profile) (any, error) {
 		if err := checkProfileName(c, p); err != nil {
 			return nil, err
 		}
@@ -143,7 +143,7 @@ func (h *Handler) param(c *call) (reply, error) {
 
 // checkProfileName returns a NotFound refusal unless the request's path names p, the upgrade's status document. In
 // Digital Rebar Provision's API, other documents also live under profiles/, but the application serves those.
-func checkProfileName(c *call, p tracking.Profile) error {
+func checkProfileName(c *call, p runstate.Profile) error {
 	name, _, _ := strings.Cut(strings.TrimPrefix(c.path, "profiles/"), "/")
 	if name != p.Name {
 		return noProfile()
@@ -159,7 +159,7 @@ func noProfile() *api.Refusal {
 
 // profileView returns a function that builds a response and ETag from the current profile, which is the upgrade's
 // status in Digital Rebar Provision's format. show selects the part to send.
-func (h *Handler) profileView(show func(tracking.Profile) (any, error)) view {
+func (h *Handler) profileView(show func(runstate.Profile) (any, error)) view {
 	return func(ctx context.Context, g *readers) (reply, string, error) {
 		list, err := h.readProfiles(ctx, g)
 		if err != nil {

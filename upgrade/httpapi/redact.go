@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -309,7 +310,7 @@ func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 
 // redactRun returns a copy of the upgrade state r for read-only callers. It removes error texts only from the fields
 // that r.Profile, the status format for Digital Rebar Provision's clients, exposes.
-func redactRun(r tracking.Run) tracking.Run {
+func redactRun(r runstate.Run) runstate.Run {
 	end, _ := r.Ending()
 	r.FinalState = redactFinalState(r.FinalState, end.Result, r.FailedMember, r.Reason)
 	r.Waiting = redactWaiting(r.Waiting)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -38,8 +39,8 @@ func TestReadOnlyCallersSeeNoErrorText(t *testing.T) {
 		Feed: &api.StatusFeed{Source: text, Problem: wait, Waiting: wait, Download: &api.FeedDownload{Failed: wait}},
 		Members: []api.StatusMember{{ID: "m1", Message: &text, Behind: text, Silent: text, Bake: &api.StatusBake{Alarm: text},
 			Data: &api.StatusData{Path: text, Outcome: "replaced", Text: text, Rest: text, Copies: files, Aside: files}}}})
-	failed, _ := redactRun(tracking.Run{Status: "failed", Reason: reason, FinalState: text, LastState: text, Log: log}).Profile()
-	working, _ := redactRun(tracking.Run{Status: "working", Turns: []tracking.Turn{{Text: text, Waiting: wait}}}).Profile()
+	failed, _ := redactRun(runstate.Run{Status: "failed", Reason: reason, FinalState: text, LastState: text, Log: log}).Profile()
+	working, _ := redactRun(runstate.Run{Status: "working", Turns: []tracking.Turn{{Text: text, Waiting: wait}}}).Profile()
 	h := &Handler{c: Config{Authorize: func(*http.Request, Right) error { return errors.New("read-only") }}}
 	refused := func(err error) Error { return encodeError("system", "upgrade", h.errorFor(nil, err)) }
 	for want, seen := range map[string]any{

@@ -12,19 +12,20 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // Callers without RightRun learn what is wrong on a server, but not its paths, file owners or processes.
 func TestMachineDetailsRequireRunPermission(t *testing.T) {
-	check := upgrade.Check{ID: "dir-writable", Member: "m1", Result: upgrade.Fail, Title: "The server cannot create files beside its own program.",
-		Seen: "/opt/secret belongs to joe", Fix: upgrade.Fix{Text: "Move /opt/secret away.", Command: "mv /opt/secret /tmp", Where: "m1"}}
+	check := api.Check{ID: "dir-writable", Member: "m1", Result: api.Fail, Title: "The server cannot create files beside its own program.",
+		Seen: "/opt/secret belongs to joe", Fix: api.Fix{Text: "Move /opt/secret away.", Command: "mv /opt/secret /tmp", Where: "m1"}}
 	full := &os.PathError{Op: "write", Path: "/opt/secret/.tmp-1", Err: syscall.ENOSPC}
 	for name, ask := range map[string]func(*fake) (method, path string){
-		"check": func(f *fake) (string, string) { f.checks = []upgrade.Check{check}; return "GET", "check" },
-		"plan":  func(f *fake) (string, string) { f.checks = []upgrade.Check{check}; return "GET", "plan" },
+		"check": func(f *fake) (string, string) { f.checks = []api.Check{check}; return "GET", "check" },
+		"plan":  func(f *fake) (string, string) { f.checks = []api.Check{check}; return "GET", "plan" },
 		"a refusal": func(f *fake) (string, string) {
-			f.fail = &upgrade.Refusal{Kind: upgrade.NoSpace, Reason: "NoSpace", Message: "no room", Checks: []upgrade.Check{check}, Err: full}
+			f.fail = &upgrade.Refusal{Kind: upgrade.NoSpace, Reason: "NoSpace", Message: "no room", Checks: []api.Check{check}, Err: full}
 			return "GET", "check"
 		},
 		"a message": func(f *fake) (string, string) {
@@ -32,7 +33,7 @@ func TestMachineDetailsRequireRunPermission(t *testing.T) {
 			return "GET", "check"
 		},
 		"what the checks have seen": func(f *fake) (string, string) {
-			f.fail = &upgrade.Refusal{Kind: upgrade.NotReady, Reason: "PrerequisiteFailed", Checks: []upgrade.Check{check},
+			f.fail = &upgrade.Refusal{Kind: upgrade.NotReady, Reason: "PrerequisiteFailed", Checks: []api.Check{check},
 				Message: "dir-writable on m1: " + check.Title + " (" + check.Seen + ")", Remedy: check.Fix.Text + " Run: " + check.Fix.Command}
 			return "GET", "check"
 		},
@@ -72,8 +73,8 @@ func TestMachineDetailsRequireRunPermission(t *testing.T) {
 // Read-only callers see why an archive is refused, since that reveals nothing about the server.
 func TestReadOnlyCallersSeeWhyAnArchiveIsRefused(t *testing.T) {
 	f := staged()
-	f.checks = []upgrade.Check{{ID: "archive-expiry", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail, Title: "This server does not take the archive.",
-		Reason: "Expired", Seen: "it expired on 2026-01-02 (Expired)", Fix: upgrade.Fix{Text: "use a newer release", Where: "m1"}}}
+	f.checks = []api.Check{{ID: "archive-expiry", Member: "m1", Severity: api.Blocker, Result: api.Fail, Title: "This server does not take the archive.",
+		Reason: "Expired", Seen: "it expired on 2026-01-02 (Expired)", Fix: api.Fix{Text: "use a newer release", Where: "m1"}}}
 	c := config(f)
 	c.Authorize = func(_ *http.Request, r httpapi.Right) error {
 		if r == httpapi.RightStatus {
@@ -96,15 +97,15 @@ func TestCheckProbes(t *testing.T) {
 	for name, c := range map[string]struct {
 		method, path, body string
 		right              httpapi.Right // the caller's additional permission
-		want               upgrade.CheckOptions
+		want               api.CheckOptions
 	}{
-		"who may run":       {"GET", "check?probe=1", "", httpapi.RightRun, upgrade.CheckOptions{Probe: true}},
-		"plan":              {"GET", "plan?probe=1", "", httpapi.RightRun, upgrade.CheckOptions{Probe: true}},
-		"who may look":      {"GET", "check?probe=1", "", "", upgrade.CheckOptions{}},
-		"not asked for":     {"GET", "check", "", httpapi.RightRun, upgrade.CheckOptions{}},
-		"not here":          {"POST", "check", head, httpapi.RightRun, upgrade.CheckOptions{}},
-		"a member":          {"POST", "peer/check?probe=1&skip=container", "", httpapi.RightPeer, upgrade.CheckOptions{Here: true, Probe: true, Skip: []string{"container"}}},
-		"a member, no word": {"POST", "peer/check", head, httpapi.RightPeer, upgrade.CheckOptions{Here: true}},
+		"who may run":       {"GET", "check?probe=1", "", httpapi.RightRun, api.CheckOptions{Probe: true}},
+		"plan":              {"GET", "plan?probe=1", "", httpapi.RightRun, api.CheckOptions{Probe: true}},
+		"who may look":      {"GET", "check?probe=1", "", "", api.CheckOptions{}},
+		"not asked for":     {"GET", "check", "", httpapi.RightRun, api.CheckOptions{}},
+		"not here":          {"POST", "check", head, httpapi.RightRun, api.CheckOptions{}},
+		"a member":          {"POST", "peer/check?probe=1&skip=container", "", httpapi.RightPeer, api.CheckOptions{Here: true, Probe: true, Skip: []string{"container"}}},
+		"a member, no word": {"POST", "peer/check", head, httpapi.RightPeer, api.CheckOptions{Here: true}},
 	} {
 		f := staged()
 		conf := config(f)
@@ -142,13 +143,13 @@ func TestCheckProbes(t *testing.T) {
 
 func TestPlanHidesThePathOfTheData(t *testing.T) {
 	f := newShown(pageStates()["staged"])
-	f.setPlan(upgrade.PlanReport{Data: []string{"/srv/pay roll/db is copied"}}, nil)
+	f.setPlan(api.PlanReport{Data: []string{"/srv/pay roll/db is copied"}}, nil)
 	cfg := config(f.fake)
 	cfg.Upgrader, cfg.Authorize = f, func(_ *http.Request, right httpapi.Right) error {
 		return map[httpapi.Right]error{httpapi.RightRun: errors.New("read-only")}[right]
 	}
 	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, cfg)).URL}, Retries: -1})
-	plan, err := c.Plan(t.Context(), upgrade.CheckOptions{})
+	plan, err := c.Plan(t.Context(), api.CheckOptions{})
 	if err != nil || len(plan.Data) != 1 || strings.Contains(plan.Data[0], "roll") {
 		t.Errorf("%q, %v", plan.Data, err)
 	}

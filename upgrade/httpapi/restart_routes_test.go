@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -17,11 +18,11 @@ type restartable struct {
 	record *tracking.Restart
 }
 
-func (f restartable) Restart(_ context.Context, o upgrade.RestartOptions) (string, error) {
+func (f restartable) Restart(_ context.Context, o api.RestartOptions) (string, error) {
 	return "s1", f.called(fmt.Sprintf("restart %v %v %t %s", o.Members, o.Skip, o.AllowOutage, o.Note.Reason))
 }
 
-func (f restartable) Unstage(_ context.Context, o upgrade.UnstageOptions) error {
+func (f restartable) Unstage(_ context.Context, o api.UnstageOptions) error {
 	return f.called("cancel " + o.Restart)
 }
 

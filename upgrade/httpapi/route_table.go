@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
@@ -71,7 +71,7 @@ func (h *Handler) readRoutes() map[string]resource {
 
 		"system/upgrade/status": {
 			model:   "profiles",
-			key:     tracking.ProfileName,
+			key:     runstate.ProfileName,
 			methods: map[string]endpoint{http.MethodGet: {rights: read, serve: h.status}},
 		},
 		"profiles": {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -176,7 +177,7 @@ func TestBodyEndsEarly(t *testing.T) {
 		{"silent, chunked", silent, false, "The body ended after exactly 65536 bytes: a limit in front of this handler?"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := &fake{stage: func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+			f := &fake{stage: func(_ context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 				s, err := take(body)
 				if err != nil {
 					err = errors.New("an upgrader that does not wrap: " + err.Error())
@@ -210,7 +211,7 @@ func TestClientGoneHalfWay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := make(chan error, 1)
 			began := make(chan struct{})
-			f := &fake{stage: func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+			f := &fake{stage: func(_ context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 				if _, err := io.ReadFull(body, make([]byte, 10)); err != nil {
 					t.Error(err)
 				}
@@ -246,7 +247,7 @@ func TestStalledUploadIsAborted(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := &fake{stage: func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+			f := &fake{stage: func(_ context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 				if _, err := io.ReadFull(body, make([]byte, 10)); err != nil {
 					t.Error(err)
 				}

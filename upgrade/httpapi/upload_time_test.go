@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -76,7 +76,7 @@ func TestSlowUploads(t *testing.T) {
 // An upload that makes progress, and its processing, may outlast the server's timeouts.
 func TestUploadOutlastsTheServersTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fake{stage: func(ctx context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+		f := &fake{stage: func(ctx context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 			s, err := take(body)
 			select { // long enough for the deadlines to expire
 			case <-time.After(3200 * time.Millisecond):
@@ -109,7 +109,7 @@ func TestUploadOutlastsTheServersTimeouts(t *testing.T) {
 
 func TestOneUploadAtATime(t *testing.T) {
 	entered, leave := make(chan struct{}), make(chan struct{})
-	f := &fake{stage: func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+	f := &fake{stage: func(_ context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 		entered <- struct{}{}
 		<-leave
 		return take(body)
@@ -149,17 +149,17 @@ func (m *meter) Read(p []byte) (int, error) {
 	return int(n), nil
 }
 
-func (m *meter) consume(body io.Reader) (upgrade.Staged, error) {
+func (m *meter) consume(body io.Reader) (api.Staged, error) {
 	buf := make([]byte, 8<<10)
 	for {
 		n, err := body.Read(buf)
 		m.worst = max(m.worst, m.made-m.used)
 		m.used += int64(n)
 		if err == io.EOF {
-			return upgrade.Staged{}, nil
+			return api.Staged{}, nil
 		}
 		if err != nil {
-			return upgrade.Staged{}, err
+			return api.Staged{}, err
 		}
 	}
 }
@@ -169,7 +169,7 @@ func TestUploadsAreStreamed(t *testing.T) {
 	const size = 160 << 20
 	synctest.Test(t, func(t *testing.T) { // one goroutine at a time: the meter needs no lock
 		m := &meter{left: size}
-		f := &fake{stage: func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+		f := &fake{stage: func(_ context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 			return m.consume(body)
 		}}
 		r := httptest.NewRequest("POST", stage, m)
@@ -187,9 +187,9 @@ func TestUploadsAreStreamed(t *testing.T) {
 
 func BenchmarkUpload(b *testing.B) {
 	const size = 128 << 20
-	f := &fake{stage: func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
+	f := &fake{stage: func(_ context.Context, body io.Reader, _ api.StageOptions) (api.Staged, error) {
 		_, err := io.Copy(io.Discard, body)
-		return upgrade.Staged{}, err
+		return api.Staged{}, err
 	}}
 	s := serve(b, handler(b, config(f)))
 	b.SetBytes(size)

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -45,7 +45,7 @@ func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 
 // upgradeRoots returns the paths below which an API with that prefix has its upgrade routes.
 func upgradeRoots(prefix string) []string {
-	return []string{prefix + "/system/upgrade", prefix + "/profiles/" + tracking.ProfileName}
+	return []string{prefix + "/system/upgrade", prefix + "/profiles/" + runstate.ProfileName}
 }
 
 func handlerOf(srv *http.Server) http.Handler {

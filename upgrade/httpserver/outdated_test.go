@@ -12,6 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
 // migrate makes all binaries before 2.0.0 outdated, as a newer member of the fleet would.
@@ -21,7 +23,7 @@ func migrate(t *testing.T, backend *fleettest.Memory) {
 	if err := os.WriteFile(binary, []byte("newer"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	newer, err := upgrade.BootAt(binary, upgrade.Identity{Product: "hello", Version: "2.0.0"}, upgrade.Process{})
+	newer, err := enginetest.BootAt(binary, upgrade.Identity{Product: "hello", Version: "2.0.0"}, guard.Process{})
 	if err != nil {
 		t.Fatal(err)
 	}

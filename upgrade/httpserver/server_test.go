@@ -28,6 +28,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -46,7 +48,7 @@ func config(t *testing.T) *Server {
 	s.Upgrade.AllowUnsigned, s.Upgrade.Watch = true, upgrade.WatchNever
 	s.Upgrade.Logger = hclog.NewNullLogger()
 	var err error
-	s.Started, err = upgrade.BootAt(binary, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{})
+	s.Started, err = enginetest.BootAt(binary, upgrade.Identity{Product: s.Product, Version: s.Version}, guard.Process{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,10 +27,10 @@ func TestHangAlertsThroughAnotherMember(t *testing.T) {
 			time.Sleep(time.Minute)
 			synctest.Wait()
 			s := f.At("m3").Snapshot()
-			if s.Run.Turn("m2") == nil {
+			if len(s.Run.Turns) != 1 || s.Run.Turns[0].Member != "m2" {
 				t.Fatalf("m2 has no turn: %+v", s.Run)
 			}
-			tests += "\n- interval: 1m\n  input_series:" + asInput(t, scrape(t, Config{Source: source(s)}), s.Run.Turn("m2").Since) +
+			tests += "\n- interval: 1m\n  input_series:" + asInput(t, scrape(t, Config{Source: source(s)}), s.Run.Turns[0].Since) +
 				"\n  alert_rule_test: [{eval_time: 1m, alertname: UpgradeHangs, exp_alerts: " + want + "}]"
 		})
 	}

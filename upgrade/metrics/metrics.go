@@ -22,7 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A Config configures the collector that [New] returns.
@@ -142,6 +142,7 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	}
 
 	m.collectRun(out, &snapshot.Run)
+	out.setTime(m.waiting, snapshot.HaltedAt, reasons.CommitsLost) // whether or not a run is in progress
 	m.collectMember(out, &snapshot)
 	m.collectAlarms(out, &snapshot)
 	if snapshot.Analysis != nil {
@@ -174,7 +175,7 @@ func (e exporter) setTime(desc *prometheus.Desc, at time.Time, labels ...string)
 }
 
 // collectRun exports the current or last run.
-func (m *collector) collectRun(out exporter, run *tracking.Run) {
+func (m *collector) collectRun(out exporter, run *upgrade.SnapshotRun) {
 	statuses := []tracking.Status{
 		tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed,
 	}
@@ -183,18 +184,16 @@ func (m *collector) collectRun(out exporter, run *tracking.Run) {
 	}
 
 	if run.Status != tracking.None {
-		out.set(m.run, 1, run.Kind, run.From, run.Archive.Version, run.Reason)
+		out.set(m.run, 1, run.Kind, run.From, run.To, run.Reason)
 		out.setTime(m.started, run.Started)
 		out.setTime(m.ended, run.Ended)
 
-		if run.Wave.Of != "" {
+		if run.Wave != nil {
 			out.set(m.wave, float64(run.Wave.Number))
-			out.set(m.failures, float64(len(run.Wave.Failed)))
+			out.set(m.failures, float64(run.Wave.Failed))
 		}
 	}
 
-	// A fleet can be halted whether or not a run is in progress.
-	out.setTime(m.waiting, run.Fleet.HaltedAt, reasons.CommitsLost)
 	if run.Status == tracking.Working {
 		m.collectTurns(out, run)
 	}
@@ -237,12 +236,15 @@ func (m *collector) collectAlarms(out exporter, s *upgrade.Snapshot) {
 	// The gauge canary_alarm is 0 for a version that canary analysis has judged, and 1 if it has raised an alarm.
 	run := &s.Run
 	raisedByVersion := map[string]bool{}
-	if run.Analyzed().Evidence != nil {
-		raisedByVersion[run.Archive.Version] = false
+	if run.Analyzed {
+		raisedByVersion[run.To] = false
 	}
-	for _, alarm := range decide.RunAlarms(run) {
+	for _, alarm := range s.Alarms {
+		if alarm.Source != situation.AlarmCanary {
+			continue
+		}
 		// An alarm without evidence names no version, and counts for the version of the run.
-		version := cmp.Or(alarm.Version, run.Archive.Version)
+		version := cmp.Or(alarm.Version, run.To)
 		raisedByVersion[version] = true
 	}
 	for version, raised := range raisedByVersion {
@@ -291,19 +293,19 @@ func (m *collector) collectTraffic(out exporter, period string, traffic tracking
 }
 
 // collectTurns exports the current wait of the active run, and the state and deadlines of each upgrading member.
-func (m *collector) collectTurns(out exporter, run *tracking.Run) {
-	if run.Wish == tracking.Pause {
+func (m *collector) collectTurns(out exporter, run *upgrade.SnapshotRun) {
+	if !run.PausedAt.IsZero() {
 		out.setTime(m.waiting, run.PausedAt, reasons.Paused)
-	} else if waiting := run.WaitsFor(); waiting != nil {
+	} else if waiting := run.Waiting; waiting != nil {
 		out.setTime(m.waiting, waiting.Since, waiting.Reason)
 	}
 
 	for _, turn := range run.Turns {
 		out.setTime(m.turn, turn.Since, turn.Member, string(turn.State))
 		if !turn.Began.IsZero() {
-			out.setTime(m.deadline, turn.Began.Add(run.Rules.MemberTimeout), turn.Member)
+			out.setTime(m.deadline, turn.Began.Add(run.MemberTimeout), turn.Member)
 		}
-		if turn.Confirm > 0 && unhealthy(run, turn) {
+		if turn.Confirm > 0 && unhealthy(turn) {
 			out.setTime(m.rollback, turn.Since.Add(turn.Confirm), turn.Member)
 		}
 	}
@@ -311,15 +313,12 @@ func (m *collector) collectTurns(out exporter, run *tracking.Run) {
 
 // unhealthy reports whether the member of turn has restarted, and its new binary is not known to be healthy. Only then
 // is its deadline for an automatic rollback exported.
-func unhealthy(run *tracking.Run, turn tracking.Turn) bool {
+func unhealthy(turn tracking.Turn) bool {
 	if turn.State != tracking.Restarting && turn.State != tracking.Rejoining {
 		return false
 	}
 
 	waiting := turn.Waiting
-	if run.Waiting != nil && run.Waiting.Member == turn.Member {
-		waiting = run.Waiting
-	}
 	if waiting == nil {
 		return true
 	}

@@ -37,14 +37,14 @@ var busy = Config{
 			Before: tracking.Traffic{Seconds: 600, Requests: 1000, Failed: 1, Rejected: 20,
 				Latency: 12 * time.Millisecond},
 			After: tracking.Traffic{Seconds: 16, Requests: 40, Failed: 30, Rejected: 10}},
-		Alarms:       []api.Alarm{{Source: "damage", Version: "1.1.0"}},
+		Alarms:       []api.Alarm{{Source: "canary", Version: "1.1.0"}, {Source: "damage", Version: "1.1.0"}},
 		MinAvailable: 2,
 		RolledBack:   "1.0.5",
-		Last:         &tracking.LastWord{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
-		Run: tracking.Run{
-			ID: "A", Kind: tracking.KindUpgrade, Status: tracking.Working, From: "1.0.0", Archive: tracking.Archive{Version: "1.1.0"},
+		Last:         &upgrade.SnapshotTurn{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
+		Run: upgrade.SnapshotRun{
+			ID: "A", Kind: tracking.KindUpgrade, Status: tracking.Working, From: "1.0.0", To: "1.1.0",
 			Started: at(1), Ended: at(2), Waiting: &tracking.Waiting{Reason: "Soaking", Since: at(3)},
-			Rules: tracking.Rules{MemberTimeout: time.Hour}, Analysis: tracking.RunAnalysis{Of: "A", Alarm: "degraded"},
+			MemberTimeout: time.Hour, Analyzed: true,
 			Turns: []tracking.Turn{{Member: "m3", State: tracking.Rejoining, Since: at(5), Began: at(4), Confirm: time.Minute}},
 		},
 	},
@@ -76,7 +76,8 @@ func samples(text string) string {
 }
 
 func TestMetrics(t *testing.T) {
-	const all = `alarm_info{source="damage",version="1.1.0"} 1
+	const all = `alarm_info{source="canary",version="1.1.0"} 1
+alarm_info{source="damage",version="1.1.0"} 1
 bake_alarm{version="1.1.0"} 1
 bake_end_timestamp_seconds{version="1.1.0"} 11
 canary_alarm{version="1.1.0"} 1
@@ -133,7 +134,7 @@ run_status{status="none"} 1
 	}
 
 	s := busy.Source.(source)
-	s.Run.Wish, s.Run.PausedAt = tracking.Pause, at(6)
+	s.Run.PausedAt = at(6)
 	if got := samples(scrape(t, Config{Source: s})); !strings.Contains(got, `run_waiting_timestamp_seconds{reason="Paused"} 6`) || strings.Contains(got, "Soaking") {
 		t.Errorf("paused:\n%s", got)
 	}
@@ -141,7 +142,7 @@ run_status{status="none"} 1
 
 func TestCanaryWithoutTraffic(t *testing.T) {
 	got := scrape(t, Config{Source: source{Analysis: &tracking.Analysis{Verdict: tracking.VerdictNotJudged},
-		Run: tracking.Run{ID: "B", Analysis: tracking.RunAnalysis{Of: "A", Alarm: "of an earlier run"}}}})
+		Run: upgrade.SnapshotRun{ID: "B"}}})
 	if !strings.Contains(got, `verdict="not-judged"`) || strings.Contains(got, "_ratio") ||
 		strings.Contains(got, "alarm") {
 		t.Errorf("want a verdict, but no ratio and no alarm:\n%s", got)
@@ -180,14 +181,14 @@ func TestNamesAreConventional(t *testing.T) {
 
 // A wave exports series for each turn, and one for the most significant wait.
 func TestMetricsOfAWave(t *testing.T) {
-	s := source{Run: tracking.Run{ID: "A", Status: tracking.Working, Wave: tracking.Wave{Of: "A", Number: 3}}}
+	s := source{Run: upgrade.SnapshotRun{Status: tracking.Working, Wave: &upgrade.SnapshotWave{Number: 3, Failed: 50}}}
 	for i := range 50 {
 		turn := tracking.Turn{Member: fmt.Sprint("m", i), State: tracking.Rejoining, Since: at(5), Began: at(4), Confirm: time.Minute,
 			Waiting: &tracking.Waiting{Reason: "Soaking", Since: at(6)}}
 		s.Run.Turns = append(s.Run.Turns, turn)
-		s.Run.Wave.Failed = append(s.Run.Wave.Failed, tracking.Failure{Member: fmt.Sprint("f", i)})
 	}
 	s.Run.Turns[7].Waiting.Reason = "NotBackYet"
+	s.Run.Waiting = s.Run.Turns[7].Waiting
 	got := samples(scrape(t, Config{Source: s}))
 	for text, n := range map[string]int{"member=": 101, `put_back_timestamp_seconds{member="m7"}`: 1,
 		"run_waiting": 1, `{reason="NotBackYet"} 6`: 1, "run_wave 3": 1,

@@ -37,19 +37,13 @@ const (
 	maxExcerpt     = 200    // bytes of a response that an error quotes
 )
 
-// An Event is the JSON body of a signed request from [Webhook]. The body also has a "text" key with a one-line summary
-// for chats.
-type Event struct {
-	// Type is "upgrade.finished", "upgrade.failed" or "upgrade.cancelled".
-	Type string `json:"type"`
-	// Timestamp is the time at which the upgrade or rollback ended.
-	Timestamp time.Time `json:"timestamp"`
-	// Data holds the full result of the upgrade or rollback.
-	Data upgrade.Ending `json:"data"`
-}
-
 // Webhook returns a hook for [upgrade.Config.Ended] that posts the result of each upgrade or rollback to address, an
-// http or https URL, as an [Event].
+// http or https URL. The JSON body has these keys:
+//
+//	type       "upgrade.finished", "upgrade.failed" or "upgrade.cancelled"
+//	timestamp  when the run ended
+//	data       the [upgrade.Ending]
+//	text       a one-line summary for chats
 //
 // Requests are signed with HMAC-SHA256 according to Standard Webhooks 1.0, whose libraries can verify them. secret is
 // "whsec_" followed by the base64 of at least 24 bytes. The webhook-id header is the run's ID, and is the same in
@@ -72,8 +66,8 @@ func Webhook(address, secret string) (func(context.Context, upgrade.Ending) erro
 }
 
 // Notices is like [Webhook], but returns a hook for [upgrade.Config.Notify], which reports events such as starts, new
-// releases and alarms. The body has the same keys as an [Event], with the [upgrade.Notice] as its data and the notice's
-// type and time.
+// releases and alarms. The body has the same keys, with the [upgrade.Notice] as its data and the notice's type and
+// time.
 func Notices(address, secret string) (func(context.Context, upgrade.Notice) error, error) {
 	w, err := newWebhook(address, secret)
 	if err != nil {
@@ -144,7 +138,7 @@ func (w *webhook) send(ctx context.Context, e upgrade.Ending) error {
 	return w.post(ctx, e.ID, body{Type: "upgrade." + e.Result, Timestamp: e.Ended, Data: e, chat: message})
 }
 
-// A body has the keys of an Event, and those for a chat.
+// A body has the keys of an event, and those for a chat.
 type body struct {
 	Type      string    `json:"type,omitempty"`
 	Timestamp time.Time `json:"timestamp,omitzero"`

@@ -49,10 +49,10 @@ func TestSign(t *testing.T) {
 
 func TestWebhook(t *testing.T) {
 	want := ending()
-	got := make(chan Event, 1)
+	got := make(chan event, 1)
 	_, send := hook(t, "/T0/secret?x=1", func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		var e Event
+		var e event
 		if err = errors.Join(err, json.Unmarshal(body, &e)); err != nil {
 			t.Error(err)
 		}
@@ -74,7 +74,7 @@ func TestWebhook(t *testing.T) {
 	if err := send(t.Context(), want); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(Event{Type: "upgrade.failed", Timestamp: want.Ended, Data: want}, <-got); diff != "" {
+	if diff := cmp.Diff(event{Type: "upgrade.failed", Timestamp: want.Ended, Data: want}, <-got); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -196,4 +196,11 @@ func TestWebhookSettings(t *testing.T) {
 			t.Errorf("shown: %v", err)
 		}
 	}
+}
+
+// An event is the body of a signed request, as a receiver decodes it.
+type event struct {
+	Type      string         `json:"type"`
+	Timestamp time.Time      `json:"timestamp"`
+	Data      upgrade.Ending `json:"data"`
 }

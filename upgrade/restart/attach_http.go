@@ -35,7 +35,7 @@ type request struct {
 	ignoresDrain     bool  // the request has continued after Draining was closed
 }
 
-func (q *request) describe() Request { return q.target.request(time.Since(q.since)) }
+func (q *request) describe() pendingRequest { return q.target.request(time.Since(q.since)) }
 
 // trackerKey is the context key for the tracker of a request's connection.
 type trackerKey struct{}

@@ -63,9 +63,8 @@ type drain struct {
 // fail because of them: the restart cuts and counts the remaining ones.
 //
 // If requests are still in flight at DrainBound, or if ctx ends, the drain is undone and nothing is lost. In the first
-// case the error is a [*BusyError], which lists the requests. With [Config.CutRequests], Drain succeeds instead and
-// leaves them running. It does the same with the context that upgrade.Config.Drain gets in a rollback, even at that
-// context's deadline.
+// case the error lists the requests. With [Config.CutRequests], Drain succeeds instead and leaves them running. It does
+// the same with the context that upgrade.Config.Drain gets in a rollback, even at that context's deadline.
 //
 // undo resumes serving, including the connections that have arrived meanwhile. It may be called more than
 // once. To replace the binary, call Restart of [Sockets.Exec] before undo. Until undo is called, another Drain fails
@@ -221,7 +220,7 @@ func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) 
 	return s.endOverdueDrain(ctx, d)
 }
 
-// endOverdueDrain ends a drain whose time is up. It returns a *BusyError if work remains, unless CutRequests is set.
+// endOverdueDrain ends a drain whose time is up. It returns a *busyError if work remains, unless CutRequests is set.
 func (s *Sockets) endOverdueDrain(ctx context.Context, d *drain) error {
 	// If no request is left, wait until the drain can stop reading from the connections that have just become idle.
 	busy, _, _, _ := s.settle(d.overdue)

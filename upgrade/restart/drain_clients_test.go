@@ -85,9 +85,9 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 	poll(ctx, func() bool { return s.busyError().Half == 1 })
 
 	_, err := s.Drain(context.Background())
-	var busy *BusyError
+	var busy *busyError
 	if !errors.As(err, &busy) || len(busy.Requests) != 1 || busy.Half != 1 || busy.Requests[0].Path != "/upload" || busy.Requests[0].Method != "POST" || busy.Requests[0].Age <= 0 {
-		t.Fatalf("error %v, want a BusyError with the upload and half a request", err)
+		t.Fatalf("error %v, want a busyError with the upload and half a request", err)
 	}
 	if !strings.Contains(err.Error(), "1 request is still in flight: POST (") || strings.Contains(err.Error(), "secret") {
 		t.Errorf("error %q", err)
@@ -110,7 +110,7 @@ func TestDrainNamesUnattachedServers(t *testing.T) {
 		s := newSockets(t, Config{LameDuck: -1, DrainBound: 100 * time.Millisecond, Quiet: time.Second})
 		_, c, ended := busyClient(t, s)
 		_, err := s.Drain(t.Context())
-		var busy *BusyError
+		var busy *busyError
 		if !errors.As(err, &busy) || busy.Unattached != 1 || busy.Restless != 0 ||
 			!strings.Contains(err.Error(), "to "+c.RemoteAddr().String()) || strings.Contains(err.Error(), c.LocalAddr().String()) {
 			t.Errorf("Drain returned %v", err)
@@ -202,8 +202,8 @@ func TestDrainKeepsDeadlines(t *testing.T) {
 	awaitConnCounts(t, s, 0, 1)
 	c := dial(t, l.Addr().String())
 	roundTrip(t, c)
-	if _, err := s.Drain(t.Context()); !errors.As(err, new(*BusyError)) {
-		t.Fatalf("%v, want a BusyError for the partial request", err)
+	if _, err := s.Drain(t.Context()); !errors.As(err, new(*busyError)) {
+		t.Fatalf("%v, want a busyError for the partial request", err)
 	}
 	if n, err := c.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
 		t.Errorf("read %d, %v; want the end by IdleTimeout", n, err)

@@ -71,7 +71,7 @@ func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*t
 // lastingRequests returns the requests that are likely to block a drain: event streams that it may not close, and
 // requests older than DrainBound that make no progress. They are listed in a warning before the upgrade. stopFollows is
 // true if the application's stop functions would run after the drain.
-func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
+func (s *Sockets) lastingRequests(stopFollows bool) (list []pendingRequest) {
 	now := s.now()
 	for _, t := range s.connections() {
 		// Skip opaque (hijacked or non-HTTP) connections, whose requests the library cannot see.
@@ -90,10 +90,10 @@ func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 }
 
 // lastingTransfers returns the transfers that are too long for a drain, for a warning before the upgrade.
-func (s *Sockets) lastingTransfers() (list []Request) {
+func (s *Sockets) lastingTransfers() (list []pendingRequest) {
 	for _, t := range s.listTransfers() {
 		if t.outlasts(s.config().DrainBound) {
-			list = append(list, t.Request)
+			list = append(list, t.pendingRequest)
 		}
 	}
 	return list

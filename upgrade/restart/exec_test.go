@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -25,7 +26,7 @@ func TestExecKeepsProcess(t *testing.T) {
 	dir := t.TempDir()
 	p := run(t, serverConfig{}, func(c *exec.Cmd) {
 		c.Dir = dir
-		c.Env = append(c.Env, "KEEP=me", Variable+"=of another process", "LISTEN_PID=1", "LISTEN_FDS=4")
+		c.Env = append(c.Env, "KEEP=me", startup.SocketsEnv+"=of another process", "LISTEN_PID=1", "LISTEN_FDS=4")
 	})
 	if p.first.Left != nil {
 		t.Errorf("variables left for children: %v", p.first.Left)
@@ -56,7 +57,7 @@ func TestExecKeepsProcess(t *testing.T) {
 				t.Errorf("restart %d: %s is %d times in the environment", i, k, n)
 			}
 		}
-		if keys["KEEP"] != 1 || keys[Variable] != 1 || keys[listenFDs] != 0 {
+		if keys["KEEP"] != 1 || keys[startup.SocketsEnv] != 1 || keys[listenFDs] != 0 {
 			t.Errorf("restart %d: environment %v", i, h.Env)
 		}
 		if h.Last.Passed != 1 || h.Last.Paused <= 0 {

@@ -11,9 +11,9 @@ import (
 
 // Defaults for the time limits in [HandOverConfig].
 const (
-	DefaultReadyTimeout   = time.Minute
-	DefaultConfirmTimeout = time.Hour
-	DefaultLinger         = 2 * time.Minute
+	defaultReadyTimeout   = time.Minute
+	defaultConfirmTimeout = time.Hour
+	defaultLinger         = 2 * time.Minute
 )
 
 const defaultMaxOld = 5
@@ -37,20 +37,19 @@ type HandOverConfig struct {
 	Until Until
 
 	// ReadyTimeout limits the time from the start of the new process until it calls [Sockets.Ready]. If zero,
-	// [DefaultReadyTimeout] is used. With packages httpserver and daemon, it covers only the time until the server has
-	// started. The warm-up that follows, until upgrade.Config.Ready passes, belongs to the trial.
+	// one minute is used. With packages httpserver and daemon, it covers only the time until the server has started. The
+	// warm-up that follows, until upgrade.Config.Ready passes, belongs to the trial.
 	ReadyTimeout time.Duration
 
 	// ConfirmTimeout limits the time between the new process's calls of [Sockets.Ready] and [Sockets.Confirm]. It must
 	// exceed upgrade.Config.ConfirmTimeout, after which an unhealthy new process exits. Unlike that limit, it includes
-	// time in which the new process cannot read the shared upgrade record. If zero, [DefaultConfirmTimeout] is used.
+	// time in which the new process cannot read the shared upgrade record. If zero, one hour is used.
 	ConfirmTimeout time.Duration
 
 	// Linger is how long the old process may take to finish its sessions and jobs after the new one is confirmed. It
 	// may be hours: new clients go to the new process, and further restarts do not wait. HTTP clients are asked to
 	// disconnect with their next response. Connections that are still open at the end are closed and counted. Stop
-	// functions then get an additional upgrade.Config.StopTimeout, and at least a minute. If zero, [DefaultLinger] is
-	// used.
+	// functions then get an additional upgrade.Config.StopTimeout, and at least a minute. If zero, two minutes is used.
 	//
 	// After SIGTERM, in a rollback, and when the upgrade engine stops the old process, connections get only
 	// [Config.DrainBound], and stop functions five seconds more. After a SIGTERM under systemd, connections get only
@@ -81,9 +80,9 @@ type HandOverConfig struct {
 }
 
 func (c HandOverConfig) withDefaults() HandOverConfig {
-	c.ReadyTimeout = cmp.Or(c.ReadyTimeout, DefaultReadyTimeout)
-	c.ConfirmTimeout = cmp.Or(c.ConfirmTimeout, DefaultConfirmTimeout)
-	c.Linger = cmp.Or(c.Linger, DefaultLinger)
+	c.ReadyTimeout = cmp.Or(c.ReadyTimeout, defaultReadyTimeout)
+	c.ConfirmTimeout = cmp.Or(c.ConfirmTimeout, defaultConfirmTimeout)
+	c.Linger = cmp.Or(c.Linger, defaultLinger)
 	c.MaxOld = cmp.Or(c.MaxOld, defaultMaxOld)
 	return c
 }

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
@@ -120,7 +121,7 @@ func serve(config string) {
 	parent := s.parent // read it before Ready, after which it may become nil
 	s.mu.Unlock()
 	h := hello{PID: os.Getpid(), Args: os.Args, Env: env, Last: s.Last(), Activated: s.Activated()}
-	for _, v := range []string{Variable, listenPID, listenFDs, listenNames} {
+	for _, v := range []string{startup.SocketsEnv, listenPID, listenFDs, listenNames} {
 		if os.Getenv(v) != "" {
 			h.Left = append(h.Left, v)
 		}

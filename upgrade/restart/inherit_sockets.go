@@ -10,12 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// Variable is the name of the environment variable that describes the inherited sockets to the new binary. Its value is
-// valid for one process only: the same process after an exec, or the new process of a hand-over. [New] removes it from
-// the environment.
-const Variable = "LEADERLAST_SOCKETS"
-
-// An inheritedState is the value of Variable.
+// An inheritedState is the value of startup.SocketsEnv.
 type inheritedState struct {
 	Format int `json:"format"`
 	PID    int `json:"pid"`
@@ -109,10 +104,11 @@ func (s *Sockets) inherit() {
 	s.inheritFromManager()
 }
 
-// inheritFromPredecessor takes over the descriptors and statistics that the previous binary has described in Variable.
+// inheritFromPredecessor takes over the descriptors and statistics that the previous binary has described in
+// startup.SocketsEnv.
 func (s *Sockets) inheritFromPredecessor() {
-	value := startup.Getenv(Variable)
-	startup.Unsetenv(Variable)
+	value := startup.Getenv(startup.SocketsEnv)
+	startup.Unsetenv(startup.SocketsEnv)
 
 	var state inheritedState
 	if err := json.Unmarshal([]byte(value), &state); err != nil {

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
 // newWith calls New with the variables in env set only for that call.
@@ -65,14 +67,14 @@ func TestForeignInheritedStateIsIgnored(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := newWith(t, map[string]string{Variable: string(b)})
+			s := newWith(t, map[string]string{startup.SocketsEnv: string(b)})
 			if len(s.inherited) != 0 || s.Last() != (Report{}) {
 				t.Errorf("taken over: %v, %+v", s.inherited, s.Last())
 			}
 		})
 	}
 	t.Run("nonsense", func(t *testing.T) {
-		s := newWith(t, map[string]string{Variable: "{", listenPID: fmt.Sprint(os.Getpid()), listenFDs: "many"})
+		s := newWith(t, map[string]string{startup.SocketsEnv: "{", listenPID: fmt.Sprint(os.Getpid()), listenFDs: "many"})
 		if len(s.inherited)+len(s.activated) != 0 {
 			t.Error("taken over")
 		}

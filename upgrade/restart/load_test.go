@@ -48,7 +48,7 @@ func (l *load) done(kind string, began time.Time, handler time.Duration, err err
 }
 
 // loadQuiet is the Quiet of a server under load. The clients share their processors with other tests, and one that is
-// not scheduled for DefaultQuiet would count as idle.
+// not scheduled for defaultQuiet would count as idle.
 const loadQuiet = 5 * time.Second
 
 type loadConfig struct {

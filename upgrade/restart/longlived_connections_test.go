@@ -242,7 +242,7 @@ func TestNever(t *testing.T) {
 	silent, socket := connected(t, lineServer(t, s)), dial(t, addr)
 	roundTrip(t, socket)
 	_, err := s.Drain(t.Context())
-	if busy := new(BusyError); !errors.As(err, &busy) || busy.Unattached != 2 {
+	if busy := new(busyError); !errors.As(err, &busy) || busy.Unattached != 2 {
 		t.Fatalf("Drain returned %v", err)
 	}
 	for _, c := range []net.Conn{silent, socket} {

@@ -72,8 +72,8 @@ type Method struct {
 	Alone func() bool
 
 	// Policy checks the supervisor's restart policy. It returns nil if the server appears to be restarted after any
-	// kind of exit, and a [*PolicyError] if it is not. It returns another error if the policy cannot be determined, if
-	// no supervisor is detected, or if Check fails. If Policy is nil, the policy is unknown.
+	// kind of exit, and otherwise an error that describes the policy. It also returns an error if the policy cannot be
+	// determined, if no supervisor is detected, or if Check fails. If Policy is nil, the policy is unknown.
 	Policy func(ctx context.Context) error
 
 	// Last reports how the restart that started this binary affected clients. It returns the zero Report if there was

@@ -49,20 +49,20 @@ func (t target) lookUpPattern() string {
 	return pattern
 }
 
-// request returns t as a Request of the given age.
-func (t target) request(age time.Duration) Request {
+// request returns t as a pendingRequest of the given age.
+func (t target) request(age time.Duration) pendingRequest {
 	path := cmp.Or(t.path, t.host) // CONNECT has only a host
-	return Request{Method: t.method, Path: path, Age: age, target: t}
+	return pendingRequest{Method: t.method, Path: path, Age: age, target: t}
 }
 
-func describeRequests(list []Request) string {
-	return joinFirst(list, func(r Request) string {
+func describeRequests(list []pendingRequest) string {
+	return joinFirst(list, func(r pendingRequest) string {
 		return fmt.Sprintf("%s (%v)", r.route(), r.Age.Round(time.Millisecond))
 	})
 }
 
 // route is the name of r in messages. An application may have created r, which then has no target.
-func (r Request) route() string {
+func (r pendingRequest) route() string {
 	r.target.method = r.Method
 	return r.target.route()
 }
@@ -80,14 +80,14 @@ func describePorts(list []*tracker) string {
 }
 
 // logClients logs the paths of the oldest requests, and the addresses of the oldest connections, that delay a restart.
-func (s *Sockets) logClients(requests []Request, conns []*tracker) {
+func (s *Sockets) logClients(requests []pendingRequest, conns []*tracker) {
 	conns = slices.DeleteFunc(slices.Clone(conns), func(t *tracker) bool { return t.raw == nil })
 	if len(requests) == 0 && len(conns) == 0 {
 		return
 	}
 	slices.SortStableFunc(conns, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
 
-	paths := joinFirst(requests, func(r Request) string { return fmt.Sprintf("%.200q", r.Method+" "+r.Path) })
+	paths := joinFirst(requests, func(r pendingRequest) string { return fmt.Sprintf("%.200q", r.Method+" "+r.Path) })
 	clients := joinFirst(conns, func(t *tracker) string {
 		if from, ok := t.raw.RemoteAddr().(*net.TCPAddr); ok {
 			return fmt.Sprintf("from %v to %v", from, t.raw.LocalAddr())

@@ -11,6 +11,7 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
 // openrcOptions returns a function that reads the numeric options that OpenRC's supervise-daemon stores for service.
@@ -60,7 +61,7 @@ func judgeOpenRC(service string, option func(name string) (int, error)) error {
 
 // respawnLimitError returns the error for an OpenRC service that has only restartsLeft. seen describes its settings.
 func respawnLimitError(service, seen string, restartsLeft int) error {
-	return &PolicyError{
+	return &supervisor.PolicyError{
 		Doubtful: restartsLeft >= startsForRollback, // enough for now, but later crashes use them up
 		Seen:     seen,
 		Todo:     fmt.Sprintf("Set respawn_max=0 in /etc/init.d/%s, and restart the service.", service),

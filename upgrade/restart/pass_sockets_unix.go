@@ -79,10 +79,10 @@ func (h *heldFile) handoff(fd int) handoffFile {
 // variable encodes l as an environment entry for the new binary.
 func (l *inheritedState) variable() string {
 	value, _ := json.Marshal(l) // it has only numbers and strings
-	return Variable + "=" + string(value)
+	return startup.SocketsEnv + "=" + string(value)
 }
 
 // environ returns the environment for the new binary, without the variables that describe this process's sockets.
 func environ() []string {
-	return startup.Without(startup.Environ(), Variable, listenPID, listenPIDFDID, listenFDs, listenNames)
+	return startup.Without(startup.Environ(), startup.SocketsEnv, listenPID, listenPIDFDID, listenFDs, listenNames)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 )
 
-// A Request describes an HTTP request that was still in flight when a drain timed out. See [BusyError].
-type Request struct {
+// A pendingRequest describes an HTTP request that was still in flight when a drain timed out. See busyError.
+type pendingRequest struct {
 	Method, Path string // the HTTP method and URL path, without the query, which may hold secrets
 	// Age is how long the request had been running.
 	Age time.Duration
@@ -21,13 +21,13 @@ type Request struct {
 	target target
 }
 
-// A BusyError is returned by [Sockets.Drain] if requests are still in flight after [Config.DrainBound]. The drain was
+// A busyError is returned by [Sockets.Drain] if requests are still in flight after [Config.DrainBound]. The drain was
 // undone: the server keeps serving, and no request was lost.
-type BusyError struct {
+type busyError struct {
 	// Bound is the time limit that was exceeded, [Config.DrainBound].
 	Bound time.Duration
 	// Requests lists the requests that handlers were still serving, oldest first.
-	Requests []Request
+	Requests []pendingRequest
 	// Half counts the connections with a partly received request or a partly sent response.
 	Half int
 	// Restless counts the connections that had no request in flight, but had not been silent for [Config.Quiet].
@@ -45,7 +45,7 @@ type BusyError struct {
 
 // Error lists the requests and connections that blocked the drain, with a remedy for each kind. It names
 // no path and no client's address, because it reaches the status and webhooks.
-func (e *BusyError) Error() string {
+func (e *busyError) Error() string {
 	inFlight := "still in flight: " + describeRequests(e.Requests) +
 		"; let them finish, or disconnect their clients, which the server's log names; " +
 		"the application can end them when Draining is closed, cut them with CloseAfter, or keep them with HandOver"
@@ -72,8 +72,8 @@ func (e *BusyError) Error() string {
 	return fmt.Sprintf("restart: drain: after %v %s", e.Bound, strings.Join(parts, "; and "))
 }
 
-func sortByAge(list []Request) {
-	slices.SortStableFunc(list, func(a, b Request) int { return cmp.Compare(b.Age, a.Age) })
+func sortByAge(list []pendingRequest) {
+	slices.SortStableFunc(list, func(a, b pendingRequest) int { return cmp.Compare(b.Age, a.Age) })
 }
 
 // A verdict classifies a connection for a drain.
@@ -180,7 +180,7 @@ func (t *tracker) oldestRequestStart() (since time.Time) {
 }
 
 // appendRequests appends to list the connection's in-flight requests for which wanted returns true.
-func (t *tracker) appendRequests(list []Request, wanted func(*request) bool) []Request {
+func (t *tracker) appendRequests(list []pendingRequest, wanted func(*request) bool) []pendingRequest {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
@@ -199,8 +199,8 @@ func (s *Sockets) connections() []*tracker {
 }
 
 // busyError returns an error that describes the requests and connections that block the drain.
-func (s *Sockets) busyError() *BusyError {
-	busy := &BusyError{Bound: s.config().DrainBound}
+func (s *Sockets) busyError() *busyError {
+	busy := &busyError{Bound: s.config().DrainBound}
 	var opaque []*tracker // connections whose requests are invisible: hijacked, or of a server not passed to Attach
 	var withRequests []*tracker
 

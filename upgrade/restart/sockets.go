@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/supervisor"
@@ -22,9 +23,8 @@ import (
 
 // Defaults for the drain's time limits in [Config].
 const (
-	DefaultLameDuck   = 5 * time.Second
-	DefaultDrainBound = 10 * time.Second
-	DefaultQuiet      = time.Second
+	defaultLameDuck = 5 * time.Second
+	defaultQuiet    = time.Second
 )
 
 // ErrDraining reports that a restart is already in progress. [Sockets.Drain] wraps it if another drain is running or
@@ -36,17 +36,17 @@ var ErrDraining = errors.New("a restart is already in progress")
 // for use.
 type Config struct {
 	// LameDuck limits the first phase of a drain, in which the server still accepts connections, but each response asks
-	// its client to disconnect. The phase ends early when all clients have been asked. If zero, [DefaultLameDuck] is
-	// used. A negative value skips the phase.
+	// its client to disconnect. The phase ends early when all clients have been asked. If zero, 5 s is used. A negative
+	// value skips the phase.
 	LameDuck time.Duration
 
 	// DrainBound is how long a drain waits for requests in flight once accepting has paused, and so limits how long it
-	// keeps new clients waiting. If zero, [DefaultDrainBound] is used.
+	// keeps new clients waiting. If zero, 10 s is used.
 	DrainBound time.Duration
 
-	// Quiet is how long a connection must have been silent before a drain considers it idle. If zero, [DefaultQuiet] is
-	// used. A request that a client sends just as its idle connection is closed is lost. A longer Quiet makes this
-	// rarer, but makes new clients wait longer.
+	// Quiet is how long a connection must have been silent before a drain considers it idle. If zero, 1 s is used. A
+	// request that a client sends just as its idle connection is closed is lost. A longer Quiet makes this rarer, but
+	// makes new clients wait longer.
 	Quiet time.Duration
 
 	// CutRequests lets a drain succeed although requests are still in flight after DrainBound. They continue until the
@@ -197,9 +197,9 @@ func (c *Config) complete() error {
 	if c.DrainBound < 0 || c.Quiet < 0 {
 		return fmt.Errorf("restart: new: negative DrainBound or Quiet: %w", os.ErrInvalid)
 	}
-	c.LameDuck = cmp.Or(c.LameDuck, DefaultLameDuck)
-	c.DrainBound = cmp.Or(c.DrainBound, DefaultDrainBound)
-	c.Quiet = cmp.Or(c.Quiet, DefaultQuiet)
+	c.LameDuck = cmp.Or(c.LameDuck, defaultLameDuck)
+	c.DrainBound = cmp.Or(c.DrainBound, limits.DefaultDrainBound)
+	c.Quiet = cmp.Or(c.Quiet, defaultQuiet)
 
 	if c.CloseAfter < Never {
 		return fmt.Errorf("restart: new: CloseAfter is %v; to close no connection, set it to Never: %w",

@@ -27,12 +27,14 @@ func (e evidence) judge() error {
 		return nil
 
 	case e.parent == supervisor.Launchd:
-		return &PolicyError{Doubtful: true, Seen: "launchd has started the server, and its KeepAlive cannot be read",
+		return &supervisor.PolicyError{Doubtful: true,
+			Seen: "launchd has started the server, and its KeepAlive cannot be read",
 			Todo: "Make sure that KeepAlive is true in the property list of the job: " +
 				"otherwise the service stays down if the new binary crashes."}
 
 	case e.parent == supervisor.Daemon: // it overwrites its command line with a title
-		return &PolicyError{Doubtful: true, Seen: "daemon(8) has started the server, and its options cannot be read",
+		return &supervisor.PolicyError{Doubtful: true,
+			Seen: "daemon(8) has started the server, and its options cannot be read",
 			Todo: "Make sure that daemon is run with -r or -R: otherwise the service stays down if the new binary crashes."}
 
 	case e.parent == supervisor.OpenRC:
@@ -48,7 +50,7 @@ func (e evidence) judge() error {
 
 	case e.containerMain && len(e.hints) == 0:
 		// The advice below is for a plain container. A hint would point to Kubernetes or supervisord instead.
-		return &PolicyError{Doubtful: true,
+		return &supervisor.PolicyError{Doubtful: true,
 			Seen: "the container exits with the server, and its restart policy cannot be read from inside",
 			Todo: "Run the container with the restart policy always (docker run --restart always): " +
 				"otherwise the service stays down if the new binary crashes."}

@@ -44,7 +44,7 @@ func TestJudgeOpenRC(t *testing.T) {
 }
 
 func judgement(err error) string {
-	var policy *PolicyError
+	var policy *supervisor.PolicyError
 	switch {
 	case err == nil:
 		return "fine"

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
 // A supervisordConfig is one section of supervisord's configuration. The files must be parsed, because supervisord does
@@ -270,7 +271,7 @@ func (c supervisordConfig) judge() error {
 		set += " and startretries=10"
 		seen += ", and startretries=" + c.settings["startretries"]
 	}
-	return &PolicyError{CleanOnly: afterCrash, Seen: seen,
+	return &supervisor.PolicyError{CleanOnly: afterCrash, Seen: seen,
 		Todo:    fmt.Sprintf("Set %s in the section [%s] of %s, and have supervisord read it, which restarts the server.", set, c.section, c.file),
 		Command: "sudo supervisorctl update"}
 }

@@ -16,39 +16,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
-// A PolicyError reports that the supervisor does not restart the server after every exit. A failing new binary may then
-// stay down, and is rolled back only at a later start.
-type PolicyError struct {
-	Unit    string // the name of the systemd unit
-	User    bool   // whether the unit belongs to a user's service manager (systemctl --user)
-	Restart string // the value of the unit's Restart= setting
-
-	// CleanOnly is true if the server is restarted after a crash, but not after exit status 0. If it is false, the
-	// server is not restarted after a crash either.
-	CleanOnly bool
-
-	// Seen, Todo and Command describe any problem other than systemd's Restart= setting; Unit, User and Restart are
-	// then zero. Seen is the supervisor's observed configuration, Todo is a sentence with the remedy, and Command is
-	// the shell command for that remedy, if there is one.
-	Seen, Todo, Command string
-
-	// Doubtful is true if the problem is not certain: the supervisor restarts the server for now, or its policy cannot
-	// be read.
-	Doubtful bool
-}
-
-// Error describes the restart policy and how to correct it.
-func (e *PolicyError) Error() string {
-	if e.Seen != "" {
-		return e.Seen + ": " + strings.ToLower(e.Todo[:1]) + strings.TrimSuffix(e.Todo[1:], ".")
-	}
-	when := "dies"
-	if e.CleanOnly {
-		when = "exits with status 0"
-	}
-	return fmt.Sprintf("%s has Restart=%s, and is not started again when the server %s: set Restart=always in the unit", e.Unit, e.Restart, when)
-}
-
 // checkPolicy implements Method.Policy: it detects the supervisor, and returns nil if that always restarts the server.
 func checkPolicy(ctx context.Context) error {
 	e := gatherEvidence()
@@ -82,7 +49,7 @@ func judgeStartLimit(e evidence, props map[string]string, starts int) error {
 	if e.user {
 		edit = []string{"systemctl", "--user", "edit", e.unit}
 	}
-	return &PolicyError{Doubtful: true, Command: shellquote.Join(edit...),
+	return &supervisor.PolicyError{Doubtful: true, Command: shellquote.Join(edit...),
 		Seen: fmt.Sprintf("%s has StartLimitBurst=%d in %s, and RestartSec=%s", e.unit, burst, interval, pause),
 		Todo: fmt.Sprintf("Set StartLimitBurst=%d in the section [Unit]: "+
 			"systemd may give up before a binary that crashes is rolled back.", max(10, starts+1))}
@@ -104,7 +71,7 @@ func judgePolicy(e evidence, props map[string]string) error {
 	if afterCrash && restartsOn(props, 0) {
 		return nil
 	}
-	return &PolicyError{Unit: e.unit, User: e.user, Restart: props["Restart"], CleanOnly: afterCrash}
+	return &supervisor.PolicyError{Unit: e.unit, User: e.user, Restart: props["Restart"], CleanOnly: afterCrash}
 }
 
 // isMain reports whether the unit's main process is this process or its parent, such as a wrapper script.

@@ -5,27 +5,31 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
 // systemd's Restart= setting is checked against each way in which a faulty release can exit.
 func TestJudgePolicy(t *testing.T) {
 	e := evidence{unit: "app.service"}
-	never := func(policy string) *PolicyError { return &PolicyError{Unit: e.unit, Restart: policy} }
+	never := func(policy string) *supervisor.PolicyError {
+		return &supervisor.PolicyError{Unit: e.unit, Restart: policy}
+	}
 	for _, tt := range []struct {
 		name  string
 		props map[string]string
-		want  *PolicyError
+		want  *supervisor.PolicyError
 	}{
 		{"always", map[string]string{"Restart": "always"}, nil},
 		{"the default", map[string]string{"Restart": "no"}, never("no")},
-		{"on-failure", map[string]string{"Restart": "on-failure"}, &PolicyError{Unit: e.unit, Restart: "on-failure", CleanOnly: true}},
+		{"on-failure", map[string]string{"Restart": "on-failure"}, &supervisor.PolicyError{Unit: e.unit, Restart: "on-failure", CleanOnly: true}},
 		{"on-success", map[string]string{"Restart": "on-success"}, never("on-success")},
 		{"on-abnormal", map[string]string{"Restart": "on-abnormal"}, never("on-abnormal")},
 		{"a panic prevented", map[string]string{"Restart": "always", "RestartPreventExitStatus": "2"}, never("always")},
 		{"0 forced", map[string]string{"Restart": "on-failure", "RestartForceExitStatus": "0"}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var got *PolicyError
+			var got *supervisor.PolicyError
 			errors.As(judgePolicy(e, tt.props), &got)
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Error(diff)
@@ -54,7 +58,7 @@ func TestJudgeStartLimit(t *testing.T) {
 	} {
 		props := map[string]string{"StartLimitBurst": tt.burst, "StartLimitIntervalUSec": tt.interval, "RestartUSec": tt.pause}
 		err := judgeStartLimit(evidence{unit: "app.service"}, props, tt.starts)
-		var policy *PolicyError
+		var policy *supervisor.PolicyError
 		if warns := errors.As(err, &policy) && policy.Doubtful; warns != tt.warns || !warns && err != nil {
 			t.Errorf("%s: %v", tt.name, err)
 		}

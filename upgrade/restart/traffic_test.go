@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -28,7 +29,7 @@ func TestMethodsCarryTheMeter(t *testing.T) {
 		}
 	}
 	for want, c := range map[time.Duration]HandOverConfig{
-		DefaultConfirmTimeout: {}, time.Minute: {ConfirmTimeout: time.Minute},
+		defaultConfirmTimeout: {}, time.Minute: {ConfirmTimeout: time.Minute},
 		0: {Until: UntilReady, ConfirmTimeout: 1},
 	} {
 		if got := s.HandOver(c).ConfirmTimeout; got != want {
@@ -156,7 +157,7 @@ func TestPortLost(t *testing.T) {
 		}
 		state, _ := json.Marshal(inheritedState{Format: stateFormat, PID: os.Getpid(), Started: processStart(),
 			Sockets: []handoffFile{{FD: fd, key: k}}})
-		s := newWith(t, map[string]string{Variable: string(state)})
+		s := newWith(t, map[string]string{startup.SocketsEnv: string(state)})
 		if c.claimed {
 			l, err := s.Listen(t.Context(), k.Network, k.Addr)
 			if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 )
 
@@ -28,7 +29,7 @@ const (
 
 // A transfer describes such a request at one moment.
 type transfer struct {
-	Request
+	pendingRequest
 	conn   *tracker
 	left   time.Duration // the estimate of timeLeft
 	mayEnd bool          // the application may end it when a drain begins
@@ -100,12 +101,12 @@ func (t *tracker) appendTransfers(list []transfer, now int64) []transfer {
 	for q := t.reqs; q != nil; q = q.next {
 		if t.isTransfer(q, now) {
 			mayEnd := t.s.transfers.mayEnd(q)
-			list = append(list, transfer{Request: q.describe(), conn: t, left: t.timeLeft(q, now), mayEnd: mayEnd})
+			list = append(list, transfer{pendingRequest: q.describe(), conn: t, left: t.timeLeft(q, now), mayEnd: mayEnd})
 		}
 	}
 	if t.tailAdvances(now) {
 		download := t.tail.request(time.Duration(now - t.tail.respondedAt))
-		list = append(list, transfer{Request: download, conn: t})
+		list = append(list, transfer{pendingRequest: download, conn: t})
 	}
 	return list
 }
@@ -142,7 +143,7 @@ func (s *Sockets) awaitedTransfers() []transfer {
 	// A transfer that began after the horizon is not awaited, so the drain may have to wait for it anyway. An
 	// application that has raised DrainBound accepts such a long drain. Waiting for the older transfers first could
 	// double the delay, so none is awaited.
-	if s.config().DrainBound > DefaultDrainBound && slices.ContainsFunc(list, beganAfterHorizon) {
+	if s.config().DrainBound > limits.DefaultDrainBound && slices.ContainsFunc(list, beganAfterHorizon) {
 		return nil
 	}
 	return slices.DeleteFunc(list, beganAfterHorizon)
@@ -177,13 +178,13 @@ func (s *Sockets) checkTransfers(ctx context.Context) error {
 	return nil
 }
 
-// hopelessTransfers returns a *BusyError for the transfers that no drain could finish, or nil if there are none.
+// hopelessTransfers returns a *busyError for the transfers that no drain could finish, or nil if there are none.
 func (s *Sockets) hopelessTransfers() error {
-	e := &BusyError{Bound: s.config().DrainBound}
+	e := &busyError{Bound: s.config().DrainBound}
 	var conns []*tracker
 	for _, t := range s.listTransfers() {
 		if !t.mayEnd && t.left/hopelessFactor > s.config().DrainBound {
-			e.Requests = append(e.Requests, t.Request)
+			e.Requests = append(e.Requests, t.pendingRequest)
 			e.needed = max(e.needed, t.left)
 			conns = append(conns, t.conn)
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/lameduck"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
@@ -327,7 +328,7 @@ func TestTailOfADownloadIsAwaited(t *testing.T) {
 // With many such clients, one of them would always have sent something in the last second.
 func TestPingIsNoProgress(t *testing.T) {
 	s := newTransferServer(t, overHTTP2, Config{})
-	s.client.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{SendPingTimeout: 2 * DefaultQuiet}
+	s.client.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{SendPingTimeout: 2 * defaultQuiet}
 	resp, err := s.client.Get(s.url + "/small")
 	if err != nil {
 		t.Fatal(err)
@@ -337,7 +338,7 @@ func TestPingIsNoProgress(t *testing.T) {
 
 	conn := s.connections()[0]
 	finished := s.now()
-	s.until("a ping has arrived", func() bool { return conn.silentSince.Load()-finished > int64(3*DefaultQuiet) })
+	s.until("a ping has arrived", func() bool { return conn.silentSince.Load()-finished > int64(3*defaultQuiet) })
 	s.wantAwaited("")
 }
 
@@ -391,7 +392,7 @@ func TestOverlappingTransfersEndTheWait(t *testing.T) {
 
 	s.transfer("/lines/second")
 	stopFirst()
-	if s.listTransfers()[0].Age < DefaultDrainBound { // a slow machine may have made it too long
+	if s.listTransfers()[0].Age < limits.DefaultDrainBound { // a slow machine may have made it too long
 		s.wantAwaited("")
 	}
 }
@@ -492,7 +493,7 @@ func TestDrainThatCannotWait(t *testing.T) {
 			draining := s.control.Draining()
 
 			err := s.drainWith(c.patience)
-			if !errors.As(err, new(*BusyError)) {
+			if !errors.As(err, new(*busyError)) {
 				t.Fatal(err)
 			}
 			for _, want := range []string{"the server's log", "CloseAfter", "HandOver"} {
@@ -527,7 +528,7 @@ func TestEventStreamDoesNotCutItsNeighbour(t *testing.T) {
 	s := newTransferServer(t, overHTTP2, Config{DrainBound: time.Second, Quiet: time.Millisecond})
 	s.request("/deaf-events")
 	s.request("/hang")
-	if err := s.drainWith(socketcontrol.CanWait); !errors.As(err, new(*BusyError)) || !s.serves("/hang") {
+	if err := s.drainWith(socketcontrol.CanWait); !errors.As(err, new(*busyError)) || !s.serves("/hang") {
 		t.Errorf("the drain ends with %v", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -60,7 +61,7 @@ func failureScenes() []adviceScene {
 			}},
 		{reason: reasons.PrerequisiteFailed, code: CodeFailed, advice: "manual; check; retry; unstage",
 			enter: func(d *drill) {
-				d.cluster.Once(func(r tracking.Run) bool { return r.Status == tracking.Working },
+				d.cluster.Once(func(r runstate.Run) bool { return r.Status == tracking.Working },
 					func() { d.inject(failsCheck, "m3", "") })
 				d.install("1.1.0")
 			}},
@@ -153,7 +154,7 @@ func trustScenes(t *testing.T) []adviceScene {
 		{reason: reasons.Expired, code: CodeFailed, advice: "FILE; unstage",
 			enter: func(d *drill) {
 				d.stageExpiring(time.Second)
-				d.cluster.Once(func(r tracking.Run) bool { return r.Status == tracking.Working },
+				d.cluster.Once(func(r runstate.Run) bool { return r.Status == tracking.Working },
 					func() { time.Sleep(2 * time.Second) })
 				d.exits(CodeOK, "start")
 				d.settle()
@@ -166,7 +167,7 @@ func trustScenes(t *testing.T) []adviceScene {
 				// All members share one clock here, so the record gets the start time that a slow clock would write.
 				// m3 judges the archive again by that time.
 				d.must(d.process("m3").EditJournal(func(j *journal.Journal) { j.Admitted = false }))
-				d.editRun(func(r *tracking.Run) { r.Started = r.Started.Add(-time.Hour) })
+				d.editRun(func(r *runstate.Run) { r.Started = r.Started.Add(-time.Hour) })
 				d.settle()
 			}},
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
@@ -91,16 +92,16 @@ func (d *drill) restart(id string) {
 }
 
 // editRun changes the run in the record of a cluster.
-func (d *drill) editRun(edit func(*tracking.Run)) {
-	data, revision, err := d.cluster.Record.Load(d.Context(), tracking.KeyRun)
+func (d *drill) editRun(edit func(*runstate.Run)) {
+	data, revision, err := d.cluster.Record.Load(d.Context(), runstate.KeyRun)
 	d.must(err)
-	run, err := tracking.DecodeRun(data)
+	run, err := runstate.DecodeRun(data)
 	d.must(err)
 	edit(&run)
 	run.Rev++
 	data, err = run.Encode()
 	d.must(err)
-	_, err = d.cluster.Record.Swap(d.Context(), tracking.KeyRun, revision, data)
+	_, err = d.cluster.Record.Swap(d.Context(), runstate.KeyRun, revision, data)
 	d.must(err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -74,7 +75,7 @@ func rollbackScenes() []adviceScene {
 	despite := func(damage func(*drill)) func(*drill) {
 		return func(d *drill) {
 			d.install("1.1.0")
-			d.cluster.Once(func(r tracking.Run) bool { return r.Kind == tracking.KindRollback }, func() { damage(d) })
+			d.cluster.Once(func(r runstate.Run) bool { return r.Kind == tracking.KindRollback }, func() { damage(d) })
 			d.try("rollback")
 			d.settle()
 		}

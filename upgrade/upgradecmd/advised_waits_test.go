@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -178,9 +179,9 @@ func waitScenes() []adviceScene {
 				d.begin("1.1.0")
 				d.exits(CodeOK, "pause")
 				d.sleep(20 * time.Second)
-				d.editRun(func(r *tracking.Run) { r.Status = "verifying" })
+				d.editRun(func(r *runstate.Run) { r.Status = "verifying" })
 				d.onFix(func() { // as the newer release would
-					d.editRun(func(r *tracking.Run) { r.Status, r.Wish = tracking.Working, tracking.Go })
+					d.editRun(func(r *runstate.Run) { r.Status, r.Wish = tracking.Working, tracking.Go })
 				})
 			}},
 	}

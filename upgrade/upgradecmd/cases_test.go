@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -28,9 +29,9 @@ func refuseStart(s *script) {
 		Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409,
 		Messages: []string{"the new binary does not start: exec format error"},
 		Reason:   "ProbeFailed", Member: "m1", Gate: "A", Until: begun.Add(time.Hour),
-		Checks: []upgrade.Check{{ID: "program-starts", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail,
+		Checks: []api.Check{{ID: "program-starts", Member: "m1", Severity: api.Blocker, Result: api.Fail,
 			Title: "The new binary was started once, and ended.", Seen: "exec \x1b[31mformat\x1b[0m error\x07",
-			Why: "it would not serve", Fix: upgrade.Fix{Text: "pack a binary for linux/amd64"}}},
+			Why: "it would not serve", Fix: api.Fix{Text: "pack a binary for linux/amd64"}}},
 	}}
 }
 
@@ -41,8 +42,8 @@ func refuseProbe(s *script) {
 		Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409,
 		Messages: []string{"new-program-starts on m1: The new binary does not start on this machine (exit status 1)"},
 		Reason:   "PrerequisiteFailed", Member: "m1", Remedy: fix,
-		Checks: []upgrade.Check{{ID: "new-program-starts", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail,
-			Title: "The new binary does not start on this machine.", Seen: "exit status 1", Fix: upgrade.Fix{Text: fix}}},
+		Checks: []api.Check{{ID: "new-program-starts", Member: "m1", Severity: api.Blocker, Result: api.Fail,
+			Title: "The new binary does not start on this machine.", Seen: "exit status 1", Fix: api.Fix{Text: fix}}},
 	}}
 }
 
@@ -172,17 +173,17 @@ func failedBefore(s *script) {
 
 // oneAsked scripts a check that only one member has run.
 func oneAsked(s *script) {
-	twoVoters(upgrade.Pass)(s)
+	twoVoters(api.Pass)(s)
 	s.Check.Checks[4].ID, s.Check.Checks[4].Title = "quorum-without-one", "2 of 3 voters are needed; any one can restart safely."
 }
 
 // olderRelease scripts an archive that a member rejects permanently.
 func olderRelease(s *script) {
 	for i := range s.Check.Checks {
-		if c := &s.Check.Checks[i]; c.Result == upgrade.Fail && c.Severity == upgrade.Blocker {
-			*c = upgrade.Check{ID: "archive-counter", Member: c.Member, Severity: upgrade.Blocker, Result: upgrade.Fail,
+		if c := &s.Check.Checks[i]; c.Result == api.Fail && c.Severity == api.Blocker {
+			*c = api.Check{ID: "archive-counter", Member: c.Member, Severity: api.Blocker, Result: api.Fail,
 				Reason: "RolledBack", Title: "This server rejects the archive.", Seen: "its counter is 1; releases with a counter below 2 are no longer accepted here (RolledBack)",
-				Fix: upgrade.Fix{Text: "use a newer release", Where: c.Member}}
+				Fix: api.Fix{Text: "use a newer release", Where: c.Member}}
 		}
 	}
 }
@@ -210,16 +211,16 @@ func neverHeard(s *script) {
 func m3RolledBackAndDown(s *script) { m3RolledBack(s); m3Down(s) }
 
 // twoVoters scripts a cluster that loses its quorum if any member restarts.
-func twoVoters(result upgrade.Result) func(*script) {
+func twoVoters(result api.Result) func(*script) {
 	return func(s *script) {
-		s.Check.Ready = result != upgrade.Fail
+		s.Check.Ready = result != api.Fail
 		s.Check.Members = s.Check.Members[:2]
-		s.Check.Checks = append(s.Check.Checks[:4:4], upgrade.Check{
-			ID: "two-voters", Severity: upgrade.Blocker, Result: result, Title: "Writes are unavailable while m1 or m2 restarts.",
+		s.Check.Checks = append(s.Check.Checks[:4:4], api.Check{
+			ID: "two-voters", Severity: api.Blocker, Result: result, Title: "Writes are unavailable while m1 or m2 restarts.",
 			Seen: "2 voters, and 2 of them are needed", Why: "without a quorum the cluster accepts no writes",
-			Fix: upgrade.Fix{Text: "add a voter; or allow the outage (--allow-outage) if your clients can wait until each of them is back"},
-		}, upgrade.Check{
-			ID: "members-own", Severity: upgrade.Blocker, Result: upgrade.NotRun, Title: "m2 runs its checks when the upgrade starts, before any member is changed.",
+			Fix: api.Fix{Text: "add a voter; or allow the outage (--allow-outage) if your clients can wait until each of them is back"},
+		}, api.Check{
+			ID: "members-own", Severity: api.Blocker, Result: api.NotRun, Title: "m2 runs its checks when the upgrade starts, before any member is changed.",
 			Seen: "m2 runs an older version of the library"})
 		delete(s.Begin.Members, "m3")
 		s.Begin.Members["m2"]["unhealthy_since"] = nil
@@ -243,11 +244,11 @@ func m2Unhealthy(s *script) {
 // olderArchive scripts an archive that is older than the running version.
 func olderArchive(s *script) {
 	s.Check.Ready = false
-	s.Check.Checks = append(s.Check.Checks, upgrade.Check{ID: "archive-older", Member: "m1",
-		Severity: upgrade.Blocker, Skippable: true, Result: upgrade.Fail,
+	s.Check.Checks = append(s.Check.Checks, api.Check{ID: "archive-older", Member: "m1",
+		Severity: api.Blocker, Skippable: true, Result: api.Fail,
 		Title: "4.12.0 is older than 4.13.0, which is running.",
 		Why:   "an older binary may not read the data of a newer one",
-		Fix:   upgrade.Fix{Text: "use a newer release, or add --skip-check archive-older if you intend to downgrade"}})
+		Fix:   api.Fix{Text: "use a newer release, or add --skip-check archive-older if you intend to downgrade"}})
 	s.Begin.Members["m1"]["version"] = "4.13.0"
 }
 
@@ -278,7 +279,7 @@ func stagedByJoe(s *script) { s.Begin.Run["to"], s.Begin.Run["started_by"] = "4.
 // beginsMeanwhile scripts a different archive whose run has started by the time of the check.
 func beginsMeanwhile(s *script) {
 	s.Begin.Run["to"] = "4.11.9"
-	s.Check.Checks, s.Check.Ready = append(s.Check.Checks, upgrade.Check{ID: "run-in-progress", Severity: upgrade.Blocker, Result: upgrade.Fail}), false
+	s.Check.Checks, s.Check.Ready = append(s.Check.Checks, api.Check{ID: "run-in-progress", Severity: api.Blocker, Result: api.Fail}), false
 }
 
 // otherStaged scripts an upload that conflicts with a staged archive whose key is no longer trusted.

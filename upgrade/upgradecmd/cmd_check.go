@@ -133,7 +133,7 @@ func refusalOf(checks []api.Check) *api.Refusal {
 		}
 
 		if rejectsArchive(check) {
-			refusal.Kind = api.RefuseArchive(&archive.Error{Reason: check.Reason}).Kind
+			refusal.Kind = situation.RefuseArchive(&archive.Error{Reason: check.Reason}).Kind
 			refusal.Reason = check.Reason
 			refusal.Remedy = check.Fix.Text
 			return refusal

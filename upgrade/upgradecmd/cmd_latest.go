@@ -39,7 +39,7 @@ func runAvailable(ctx context.Context, s *session, args []string) error {
 
 	s.document(feed, func() []string { return screen.AvailableText(s.outView(0), feed) })
 	if feed.Problem != nil {
-		refusal := api.RefuseFeed(feed.Problem)
+		refusal := situation.RefuseFeed(feed.Problem)
 		return &ExitError{Code: codeOfRefusal(refusal), Err: refusal}
 	}
 	return nil
@@ -168,7 +168,7 @@ func (f *downloadFollower) observe(now *api.Status) (done bool, err error) {
 	case current.Digest != f.wanted.Digest:
 		return false, downloadSuperseded(f.wanted.Version)
 	case current.Failed != nil:
-		return false, api.RefuseFeed(current.Failed)
+		return false, situation.RefuseFeed(current.Failed)
 	case runHasArchive && current.Run == now.Run.ID:
 		// The download has succeeded and produced this run, so the wait is over even if the run has ended since.
 		return true, nil

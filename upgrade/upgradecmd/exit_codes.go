@@ -149,7 +149,7 @@ func codeOf(ctx context.Context, err error) int {
 	case errors.As(err, &refusal):
 		return codeOfRefusal(refusal)
 	case errors.As(err, &bad): // found in a local archive
-		return codeOfRefusal(api.RefuseArchive(bad))
+		return codeOfRefusal(situation.RefuseArchive(bad))
 	case isConnection(err):
 		return CodeUnknown
 	}

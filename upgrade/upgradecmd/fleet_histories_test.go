@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -255,7 +257,7 @@ func (h *fleetHistory) commit() {
 func (h *fleetHistory) beginRestart() {
 	h.expect("restart", CodeOK)
 	rev := h.fleet.Run().Rev + h.rng.Uint64N(16)
-	h.fleet.Until(func(r tracking.Run) bool { return r.Rev >= rev || !r.Restart.InProgress() })
+	h.fleet.Until(func(r runstate.Run) bool { return r.Rev >= rev || !r.Restart.InProgress() })
 }
 
 // restart restarts the fleet, perhaps with a crash or a cancellation. Nothing else may change.
@@ -267,7 +269,7 @@ func (h *fleetHistory) restart() {
 	switch id := h.ids[h.rng.IntN(len(h.ids))]; fault {
 	case 1:
 		// The member may be down.
-		_ = h.fleet.At(id).Unstage(h.fleet.Ctx, upgrade.UnstageOptions{Restart: h.fleet.Run().Restart.ID})
+		_ = h.fleet.At(id).Unstage(h.fleet.Ctx, api.UnstageOptions{Restart: h.fleet.Run().Restart.ID})
 	case 2, 3:
 		if h.fleet.At(id).Journal().Bake.Crashes > 0 { // a second crash would raise the alarm
 			break
@@ -277,7 +279,7 @@ func (h *fleetHistory) restart() {
 		h.fleet.Rest(time.Duration(h.rng.IntN(20)) * time.Second)
 		h.fleet.Start(id)
 	}
-	end := h.fleet.Until(func(r tracking.Run) bool { return !r.Restart.InProgress() }).Restart
+	end := h.fleet.Until(func(r runstate.Run) bool { return !r.Restart.InProgress() }).Restart
 	restarted := slices.Sorted(strings.FieldsSeq(h.fleet.Restarts()))
 	if fault == 0 && (end.Status != tracking.Finished || !slices.Equal(restarted, h.ids)) ||
 		len(slices.Compact(slices.Clone(restarted))) != len(restarted) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -121,7 +122,7 @@ func (b backedUp) Swap(ctx context.Context, key string, old tracking.Revision,
 			if h.restores != nil {
 				h.restores = append(h.restores, h.fleet.Backend.Backup())
 			}
-			if r, _ := tracking.DecodeRun(value); key == tracking.KeyRun && r.Kind == tracking.KindRollback &&
+			if r, _ := runstate.DecodeRun(value); key == runstate.KeyRun && r.Kind == tracking.KindRollback &&
 				r.Status == tracking.Working && len(r.Turns) > 0 && r.Fleet.Halted == "" && r.From != r.Archive.Version {
 				h.rejected[r.From] = true
 			}

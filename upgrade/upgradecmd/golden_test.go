@@ -3,7 +3,7 @@ package upgradecmd
 import (
 	"testing"
 
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 func TestGolden(t *testing.T) {
@@ -161,10 +161,10 @@ func TestGolden(t *testing.T) {
 		{"status-rollback-plain", setup{script: "cluster-rollback", change: rollbackInProgress, args: []string{"upgrade", "status"}}, CodeOK},
 		{"status-rollback-watch", setup{script: "cluster-rollback", width: 80, args: []string{"upgrade", "status", "--watch"}}, CodeOK},
 
-		{"two-voters-tty", setup{script: "cluster", width: 80, change: twoVoters(upgrade.Fail), args: []string{"upgrade", file}}, CodeRefused},
-		{"two-voters-check", setup{script: "cluster", width: 80, change: twoVoters(upgrade.Fail), args: []string{"upgrade", "check", "--all"}}, CodeRefused},
-		{"two-voters-plain", setup{script: "cluster", change: twoVoters(upgrade.Fail), args: []string{"upgrade", "check"}}, CodeRefused},
-		{"two-voters-allowed", setup{script: "cluster", width: 80, change: twoVoters(upgrade.Skipped), args: []string{"upgrade", "check", "--allow-outage"}}, CodeOK},
+		{"two-voters-tty", setup{script: "cluster", width: 80, change: twoVoters(api.Fail), args: []string{"upgrade", file}}, CodeRefused},
+		{"two-voters-check", setup{script: "cluster", width: 80, change: twoVoters(api.Fail), args: []string{"upgrade", "check", "--all"}}, CodeRefused},
+		{"two-voters-plain", setup{script: "cluster", change: twoVoters(api.Fail), args: []string{"upgrade", "check"}}, CodeRefused},
+		{"two-voters-allowed", setup{script: "cluster", width: 80, change: twoVoters(api.Skipped), args: []string{"upgrade", "check", "--allow-outage"}}, CodeOK},
 		{"start-help", setup{args: []string{"upgrade", "start", "--help"}}, CodeOK},
 		{"retry-help", setup{args: []string{"upgrade", "retry", "--help"}}, CodeOK},
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // archiveReasons are the constants of package archive that name a reason.
@@ -59,7 +59,7 @@ func TestOneReasonOneExitStatus(t *testing.T) {
 		case reason == archive.BadPolicy:
 			want = CodeUsage
 		}
-		no := api.RefuseArchive(&archive.Error{Reason: reason, Detail: "no good"})
+		no := situation.RefuseArchive(&archive.Error{Reason: reason, Detail: "no good"})
 		if got := codeOf(t.Context(), &archive.Error{Reason: reason}); got != want {
 			t.Errorf("%s here: exit code %d, want %d", reason, got, want)
 		}
@@ -70,8 +70,8 @@ func TestOneReasonOneExitStatus(t *testing.T) {
 		refuse := func(s *script) {
 			s.Check.Ready = false
 			s.Check.Checks = append(s.Check.Checks,
-				upgrade.Check{ID: "dir-space", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail, Title: "Full.", Fix: upgrade.Fix{Text: "Make room."}},
-				upgrade.Check{ID: id, Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail, Title: "No.", Reason: reason, Fix: upgrade.Fix{Text: no.Remedy}})
+				api.Check{ID: "dir-space", Member: "m1", Severity: api.Blocker, Result: api.Fail, Title: "Full.", Fix: api.Fix{Text: "Make room."}},
+				api.Check{ID: id, Member: "m1", Severity: api.Blocker, Result: api.Fail, Title: "No.", Reason: reason, Fix: api.Fix{Text: no.Remedy}})
 			s.Refuse = map[string]httpapi.Error{"stage": {Type: string(no.Kind), Code: 403, Messages: []string{no.Message}, Reason: reason, Remedy: no.Remedy}}
 		}
 		for _, args := range []string{"upgrade " + file, "upgrade check " + file, "upgrade stage " + file} {

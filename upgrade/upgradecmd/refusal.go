@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Kinds of errors that originate in the command rather than in a server.
@@ -57,7 +58,7 @@ func (s *session) toRefusal(ctx context.Context, err error) *api.Refusal {
 	)
 	switch {
 	case errors.As(err, &badArchive):
-		return api.RefuseArchive(badArchive)
+		return situation.RefuseArchive(badArchive)
 	case errors.As(err, &usage):
 		return &api.Refusal{
 			Kind:    kindUsage,

@@ -22,18 +22,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A script is a timed list of a server's responses, from testdata/scripts. Each entry of a list changes the preceding
 // document. Strings that begin with "@" are times relative to that moment.
 type script struct {
-	Check  *upgrade.CheckReport `json:"check"`
-	Plan   *upgrade.PlanReport  `json:"plan"`
-	Rate   int64                `json:"rate"`   // upload speed in bytes per second
-	Skew   string               `json:"skew"`   // how far the clock of the server is ahead
-	Verify string               `json:"verify"` // how long the reply to an upload takes
-	Slow   string               // how long a cancellation takes to be answered
+	Check  *api.CheckReport `json:"check"`
+	Plan   *api.PlanReport  `json:"plan"`
+	Rate   int64            `json:"rate"`   // upload speed in bytes per second
+	Skew   string           `json:"skew"`   // how far the clock of the server is ahead
+	Verify string           `json:"verify"` // how long the reply to an upload takes
+	Slow   string           // how long a cancellation takes to be answered
 	Refuse map[string]httpapi.Error
 	Past   []tracking.Ending
 
@@ -228,7 +229,7 @@ func (f *fakeServer) status(host string) (upgrade.Status, chan struct{}) {
 	defer f.mu.Unlock()
 	ahead, _ := time.ParseDuration(f.script.Skew)
 	f.doc["revision"], f.doc["observed_at"] = f.rev, time.Now().Add(ahead).UTC()
-	f.doc["observed_by"], f.doc["schema"] = member12(host), upgrade.StatusSchema
+	f.doc["observed_by"], f.doc["schema"] = member12(host), api.StatusSchema
 	data, err := json.Marshal(f.doc)
 	if err != nil {
 		f.t.Error(err)
@@ -256,7 +257,7 @@ func completeStatus(s *upgrade.Status) {
 	for i := range s.Members {
 		m := &s.Members[i]
 		if !listsAlarms {
-			report := api.PeerReport{Member: m.ID, Version: m.Version, Bake: m.Bake, Damaged: m.Damaged}
+			report := peerapi.Report{Member: m.ID, Version: m.Version, Bake: m.Bake, Damaged: m.Damaged}
 			s.Alarms = append(s.Alarms, situation.MemberAlarms(&report)...)
 		}
 

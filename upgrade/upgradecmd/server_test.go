@@ -14,7 +14,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -44,7 +43,7 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch verb {
 	case "check":
 		if r.URL.Query().Has("installed") {
-			return reply(http.StatusOK, upgrade.CheckReport{Ready: true, Installed: true}, ""), nil
+			return reply(http.StatusOK, api.CheckReport{Ready: true, Installed: true}, ""), nil
 		}
 		return reply(http.StatusOK, f.script.Check, ""), nil
 	case "plan":
@@ -175,7 +174,7 @@ func (f *fakeServer) stage(r *http.Request) (*http.Response, error) {
 	for _, c := range f.script.Stage {
 		f.apply(c)
 	}
-	staged := upgrade.Staged{Run: "01JD7Q8Y7K3F", Already: f.script.Already, Release: archive.Release{
+	staged := api.Staged{Run: "01JD7Q8Y7K3F", Already: f.script.Already, Release: archive.Release{
 		Manifest: archive.Manifest{Product: "provd", Version: "4.12.0", Counter: 57}, SignedBy: []string{"9F2C11AB"}}}
 	return reply(http.StatusCreated, httpapi.BlobInfo{Path: "x", Size: n, Staged: &staged}, ""), nil
 }

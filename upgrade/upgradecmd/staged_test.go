@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
@@ -64,10 +65,10 @@ func TestAdviceForABinaryThatCannotStart(t *testing.T) {
 		"dir-space":          "after the fix:  provd upgrade start",
 	} {
 		refuse := func(s *script) {
-			failed := upgrade.Check{ID: id, Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail,
-				Title: "No.", Fix: upgrade.Fix{Text: "Fix it."}}
+			failed := api.Check{ID: id, Member: "m1", Severity: api.Blocker, Result: api.Fail,
+				Title: "No.", Fix: api.Fix{Text: "Fix it."}}
 			s.Refuse = map[string]httpapi.Error{"run": {Type: string(upgrade.NotReady), Code: 409,
-				Messages: []string{"no"}, Reason: "PrerequisiteFailed", Checks: []upgrade.Check{failed}}}
+				Messages: []string{"no"}, Reason: "PrerequisiteFailed", Checks: []api.Check{failed}}}
 		}
 		for _, json := range []bool{false, true} {
 			args := []string{"upgrade", "start"}

@@ -91,7 +91,7 @@ func TestPreviewRollback(t *testing.T) {
 		name     string
 		versions []string // of m1, m2 and so on
 		status   string
-		run      *upgrade.StatusRun
+		run      *api.StatusRun
 		rollback api.StatusRollback
 		want     string
 	}{
@@ -124,7 +124,7 @@ func TestPreviewRollback(t *testing.T) {
 			name:     "after a rollback that was removed",
 			versions: []string{"1", "2"},
 			status:   "none",
-			run:      &upgrade.StatusRun{Kind: "rollback", From: "2", To: "1"},
+			run:      &api.StatusRun{Kind: "rollback", From: "2", To: "1"},
 			rollback: api.StatusRollback{To: "2", Members: []string{"m1"}},
 			want:     "This rolls m1 from 1 back to 2. That undoes the last rollback. m2 runs 2 already.",
 		},
@@ -132,7 +132,7 @@ func TestPreviewRollback(t *testing.T) {
 			name:     "without an excluded member",
 			versions: []string{"2", "2", "2"},
 			status:   "failed",
-			run:      &upgrade.StatusRun{Kind: "upgrade", From: "1", To: "2", Forgotten: []string{"m3"}},
+			run:      &api.StatusRun{Kind: "upgrade", From: "1", To: "2", Forgotten: []string{"m3"}},
 			rollback: api.StatusRollback{To: "1", Members: []string{"m1", "m2"}},
 			want:     "This rolls m1 and m2 from 2 back to 1.",
 		},

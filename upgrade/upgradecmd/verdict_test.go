@@ -3,7 +3,7 @@ package upgradecmd
 import (
 	"testing"
 
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // Each member's reported state and outcome are shown accurately.
@@ -36,10 +36,10 @@ func TestGoldenVerdicts(t *testing.T) {
 func isUnready(s *script) {
 	oneAsked(s)
 	s.Check.Ready = false
-	s.Check.Checks = append(s.Check.Checks, upgrade.Check{
-		ID: "server-ready", Member: "m2", Severity: upgrade.Blocker, Result: upgrade.Fail, Skippable: true, Title: "The server is not ready.",
+	s.Check.Checks = append(s.Check.Checks, api.Check{
+		ID: "server-ready", Member: "m2", Severity: api.Blocker, Result: api.Fail, Skippable: true, Title: "The server is not ready.",
 		Seen: "api/v3/info: 401 Unauthorized", Why: "what is wrong before an upgrade would be taken for a fault of the new program",
-		Fix: upgrade.Fix{Text: "Mend what its readiness check says. If the new release is what mends it, go on without this check.", Where: "m2"},
+		Fix: api.Fix{Text: "Mend what its readiness check says. If the new release is what mends it, go on without this check.", Where: "m2"},
 	})
 }
 

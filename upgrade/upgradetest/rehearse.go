@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // A Rehearsal describes the server that [Rehearse] tests. Set Request, Check, and either Revision or Old and New.
@@ -173,11 +174,11 @@ type rehearser struct {
 	unknown    []string // unrecognized placeholders in the settings
 	joining    bool     // the other members join the first one, instead of knowing their peers
 	keys       keyring
-	release    string     // the archive of the new version
-	identity   api.Answer // the new binary's product and version; zero if the user supplied an archive
-	signers    []string   // IDs of the keys with which the old version has verified that archive
-	summary    string     // describes the traffic of the current step
-	tempFiles  int        // the number of files that tempFile has created
+	release    string         // the archive of the new version
+	identity   peerapi.Answer // the new binary's product and version; zero if the user supplied an archive
+	signers    []string       // IDs of the keys with which the old version has verified that archive
+	summary    string         // describes the traffic of the current step
+	tempFiles  int            // the number of files that tempFile has created
 
 	upgradeFlags, rollbackFlags []string // for the commands that leave the old version, and return to it
 }

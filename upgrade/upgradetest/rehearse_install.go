@@ -12,9 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // install installs the old version with its configuration, and prepares the archive of the new one.
@@ -86,7 +86,7 @@ func (h *rehearser) sign(binary string, counter uint64, keys []archive.PrivateKe
 }
 
 // probe reads a binary, and asks it for its product and version.
-func (h *rehearser) probe(path string) (identity api.Answer, binary []byte, err error) {
+func (h *rehearser) probe(path string) (identity peerapi.Answer, binary []byte, err error) {
 	if binary, err = os.ReadFile(path); err != nil {
 		return identity, nil, err
 	}

@@ -1,6 +1,5 @@
 // Package upgradetest tests upgrades. [Rehearse] upgrades and rolls back your own server in a go test.
-// For custom backends, [TestReplacer] tests a contract of package upgrade, and [Simulate] simulates the
-// upgrades of a whole cluster.
+// [TestReplacer] tests a custom [upgrade.Replacer].
 package upgradetest
 
 import (

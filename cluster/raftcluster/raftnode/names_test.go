@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 )
 
 // A cluster may call its members what it likes: certificates, calls and the record
@@ -15,12 +15,12 @@ func TestNamesOfMembers(t *testing.T) {
 		if id := m.Membership().Self(); id != cluster.MemberID(m.id) || id.Check() != nil {
 			t.Errorf("%s calls itself %q", m.id, id)
 		}
-		if _, err := m.Tracking().Swap(testContext(t), tracking.MemberKey(string(m.id)), "", []byte(m.id)); err != nil {
+		if _, err := m.Tracking().Swap(testContext(t), runstate.MemberKey(string(m.id)), "", []byte(m.id)); err != nil {
 			t.Error(err)
 		}
 	}
 	for _, m := range s.members {
-		value, _, err := s.members[0].Tracking().Load(testContext(t), tracking.MemberKey(string(m.id)))
+		value, _, err := s.members[0].Tracking().Load(testContext(t), runstate.MemberKey(string(m.id)))
 		if err != nil || string(value) != string(m.id) {
 			t.Errorf("%s has written %q: %v", m.id, value, err)
 		}

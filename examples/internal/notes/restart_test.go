@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -39,9 +40,9 @@ func (s *operator) lastingState() string {
 	store, err := tracking.NewFile(record)
 	s.Must(err)
 	defer store.Close()
-	text, _, err := store.Load(s.Context(), tracking.KeyRun)
+	text, _, err := store.Load(s.Context(), runstate.KeyRun)
 	s.Must(err)
-	run, err := tracking.DecodeRun(text)
+	run, err := runstate.DecodeRun(text)
 	s.Must(err)
 	run.Restart, run.Rev, run.Takeover, run.Boot = nil, 0, 0, ""
 	text, err = json.Marshal(run)

@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -145,19 +146,19 @@ func (s *cluster) put(name, text string, ids ...string) {
 }
 
 // swaps returns every value that the run has had, in their order.
-func (s *cluster) swaps() (runs []tracking.Run) {
+func (s *cluster) swaps() (runs []runstate.Run) {
 	all, _ := os.ReadFile(filepath.Join(s.Root, "swaps"))
 	for line := range bytes.Lines(all) {
-		if r, err := tracking.DecodeRun(bytes.TrimSpace(line)); err == nil { // the last one may be incomplete
+		if r, err := runstate.DecodeRun(bytes.TrimSpace(line)); err == nil { // the last one may be incomplete
 			runs = append(runs, r)
 		}
 	}
-	slices.SortFunc(runs, func(a, b tracking.Run) int { return cmp.Compare(a.Rev, b.Rev) })
+	slices.SortFunc(runs, func(a, b runstate.Run) int { return cmp.Compare(a.Rev, b.Rev) })
 	return runs
 }
 
-func (s *cluster) run() tracking.Run {
-	runs := append([]tracking.Run{{}}, s.swaps()...)
+func (s *cluster) run() runstate.Run {
+	runs := append([]runstate.Run{{}}, s.swaps()...)
 	return runs[len(runs)-1]
 }
 
@@ -174,7 +175,7 @@ func (s *cluster) prepared(ids ...string) {
 func (s *cluster) ends(want tracking.Status) (grants string) {
 	s.Helper()
 	s.await("the run ends", func() bool { return s.run().Status != tracking.Working })
-	end, before := s.run(), tracking.Run{}
+	end, before := s.run(), runstate.Run{}
 	if end.Status != want {
 		s.Fatalf("%s, want %s", end.FinalState, want)
 	}

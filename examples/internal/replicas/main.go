@@ -139,7 +139,7 @@ type loggingStore struct{ tracking.Store }
 
 func (s loggingStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	rev, err := s.Store.Swap(ctx, key, old, value)
-	if err == nil && key == tracking.KeyRun {
+	if err == nil && key == "run" {
 		f, err := os.OpenFile("../swaps", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 		must(err)
 		defer f.Close()

@@ -26,10 +26,11 @@ func standaloneConfig(t *testing.T, dir string) upgrade.Config {
 	if err := os.WriteFile(binary, nil, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	started, err := upgrade.BootAt(binary, upgrade.Identity{Product: "kvd", Version: "1.0.0"}, upgrade.Process{})
+	program, err := upgrade.ProgramAt(binary)
 	if err != nil {
 		t.Fatal(err)
 	}
+	started := &upgrade.Started{Identity: upgrade.Identity{Product: "kvd", Version: "1.0.0"}, Program: program, BootID: "one"}
 	archives, err := archive.OpenDir(filepath.Join(dir, "archives"))
 	if err != nil {
 		t.Fatal(err)

@@ -22,10 +22,10 @@ var results = flag.String("prooftest.results", "", "directory with the output of
 
 // mayBeSkipped are the tests that no step of .ci/run has to run.
 var mayBeSkipped = []string{
-	"internal/testsupport/proctest.TestServers", // a child process of TestGuard
-	"upgrade.TestServed",                        // a child process of BenchmarkAutoRollback
-	"upgrade/upgradetest.TestSoak",              // make soak
-	"internal/testsupport/prooftest.TestAllRan", // runs after all others
+	"internal/testsupport/proctest.TestServers",    // a child process of TestGuard
+	"upgrade.TestServed",                           // a child process of BenchmarkAutoRollback
+	"upgrade/internal/enginetest/simtest.TestSoak", // make soak
+	"internal/testsupport/prooftest.TestAllRan",    // runs after all others
 }
 
 // Each test and subtest that a step skipped has passed in another, unless it belongs to a later tier. Before a merge,
@@ -102,7 +102,7 @@ func TestNotPassed(t *testing.T) {
 {"Action":"skip","Package":"MODULE/a","Test":"TestPartly/cell"}
 {"Action":"pass","Package":"MODULE/a","Test":"TestPartly"}
 {"Action":"fail","Package":"MODULE/a","Test":"TestFailed"}
-{"Action":"skip","Package":"MODULE/upgrade/upgradetest","Test":"TestSoak"}
+{"Action":"skip","Package":"MODULE/upgrade/internal/enginetest/simtest","Test":"TestSoak"}
 {"Action":"skip","Package":"MODULE/without/tests"}
 `, "MODULE", deptest.Module)
 	rows := [][]string{{"a.TestAbsent", "a.TestPassed"}, {"a.TestAbsent", "a.TestFailed"}}

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // InBubble runs f as a subtest in its own testing/synctest bubble.
@@ -37,7 +38,7 @@ func WantRolledBack(t *testing.T, m *Machine, why string) {
 		t.Errorf("left beside the program: %v", left)
 	}
 	// The failed release is remembered, and refused unless the operator skips that check.
-	if err := p.Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+	if err := p.Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	Stage(t, p, "1.1.0")
@@ -61,10 +62,10 @@ func WantRefusal(t testing.TB, err error, kind upgrade.Kind, reason string) *upg
 }
 
 // CheckOf returns the check id of member; zero if there is none.
-func CheckOf(all []upgrade.Check, member, id string) upgrade.Check {
-	i := slices.IndexFunc(all, func(k upgrade.Check) bool { return k.ID == id && k.Member == member })
+func CheckOf(all []api.Check, member, id string) api.Check {
+	i := slices.IndexFunc(all, func(k api.Check) bool { return k.ID == id && k.Member == member })
 	if i < 0 {
-		return upgrade.Check{}
+		return api.Check{}
 	}
 	return all[i]
 }

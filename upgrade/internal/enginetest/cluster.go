@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
@@ -157,7 +158,7 @@ func (f *Cluster) At(id string) *Proc {
 }
 
 // Ends waits until the run has ended, and returns it.
-func (f *Cluster) Ends() tracking.Run {
+func (f *Cluster) Ends() runstate.Run {
 	f.T.Helper()
 	m := f.Machines["m1"]
 	for since := tracking.Revision(""); ; {

@@ -8,12 +8,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // UpgradesTo starts an upgrade of the cluster to version, and returns the run once it has ended.
-func (f *Cluster) UpgradesTo(version string) tracking.Run {
+func (f *Cluster) UpgradesTo(version string) runstate.Run {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
 	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{By: "jane"})
@@ -36,7 +38,7 @@ type WithoutHistory struct{ tracking.Store }
 var errNoHistory = errors.New("an earlier program does not do this")
 
 func (p WithoutHistory) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
-	if key == tracking.KeyHistory {
+	if key == runstate.KeyHistory {
 		return nil, "", errNoHistory
 	}
 	return p.Store.Load(ctx, key)
@@ -59,7 +61,7 @@ func (f *Cluster) UpgradePartly(version string, skip ...string) {
 	f.Sim.Lead("m1")
 	Stage(f.T, f.At("m1"), version)
 	f.Once(InState("m2", tracking.Rejoining), func() {
-		go f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{})
+		go f.At("m1").Unstage(f.T.Context(), api.UnstageOptions{})
 	})
 	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{Skip: skip})
 	f.Must(err)
@@ -73,7 +75,7 @@ func (f *Cluster) UpgradePartly(version string, skip ...string) {
 // MustRollBackTo rolls the cluster back, and fails the test unless all members and the record then have version.
 func (f *Cluster) MustRollBackTo(version string) {
 	f.T.Helper()
-	_, err := f.At("m3").Rollback(f.T.Context(), upgrade.RollbackOptions{})
+	_, err := f.At("m3").Rollback(f.T.Context(), api.RollbackOptions{})
 	f.Must(err)
 	r := f.Ends()
 	all := fmt.Sprintf("m1 %s, m2 %[1]s, m3 %[1]s", version)
@@ -85,7 +87,7 @@ func (f *Cluster) MustRollBackTo(version string) {
 
 func (f *Cluster) Unstage() {
 	f.T.Helper()
-	f.Must(f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{}))
+	f.Must(f.At("m1").Unstage(f.T.Context(), api.UnstageOptions{}))
 	synctest.Wait()
 }
 
@@ -114,7 +116,7 @@ func (f *Cluster) Must(err error) {
 }
 
 // Install is like UpgradesTo, but names no operator, and lets the members settle afterwards.
-func (f *Cluster) Install(version string) tracking.Run {
+func (f *Cluster) Install(version string) runstate.Run {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
 	_, err := f.At("m1").Start(f.Ctx, upgrade.StartOptions{})
@@ -126,9 +128,9 @@ func (f *Cluster) Install(version string) tracking.Run {
 
 // RecordKeys returns the record's keys with nil values, which Restore treats as an empty record.
 func (f *Cluster) RecordKeys() map[string][]byte {
-	keys := map[string][]byte{tracking.KeyRun: nil, tracking.KeyPlan: nil, tracking.KeyHistory: nil}
+	keys := map[string][]byte{runstate.KeyRun: nil, runstate.KeyPlan: nil, runstate.KeyHistory: nil}
 	for id := range f.Machines {
-		keys[tracking.MemberKey(id)] = nil
+		keys[runstate.MemberKey(id)] = nil
 	}
 	return keys
 }
@@ -160,7 +162,7 @@ func (f *Cluster) Restore(saved map[string][]byte) {
 }
 
 // RollsBack requests a rollback on the member at, and returns the run. It fails the test unless the run finishes.
-func (f *Cluster) RollsBack(at string, opt upgrade.RollbackOptions) tracking.Run {
+func (f *Cluster) RollsBack(at string, opt api.RollbackOptions) runstate.Run {
 	f.T.Helper()
 	id, err := f.At(at).Rollback(f.Ctx, opt)
 	f.Must(err)

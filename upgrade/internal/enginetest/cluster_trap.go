@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -11,7 +12,7 @@ import (
 // the test has acted, however the goroutines are scheduled.
 type Trap struct {
 	mu     sync.Mutex
-	when   func(tracking.Run) bool // nil unless the trap is set
+	when   func(runstate.Run) bool // nil unless the trap is set
 	act    func()
 	acting chan struct{} // is closed when act has returned; nil until a trap has sprung
 }
@@ -30,8 +31,8 @@ func (s trapped) Swap(ctx context.Context, key string, old tracking.Revision, va
 	t.hold(ctx)
 	t.mu.Lock() // held during the swap, so that any reader of the new value finds the trap sprung
 	rev, err := s.Store.Swap(ctx, key, old, value)
-	if err == nil && key == tracking.KeyRun && t.when != nil {
-		if r, err := tracking.DecodeRun(value); err == nil && t.when(r) {
+	if err == nil && key == runstate.KeyRun && t.when != nil {
+		if r, err := runstate.DecodeRun(value); err == nil && t.when(r) {
 			t.when, t.acting = nil, make(chan struct{})
 			defer close(t.acting)
 			defer t.act()
@@ -58,7 +59,7 @@ func (t *Trap) hold(ctx context.Context) {
 
 // Once calls act the first time that a run satisfying ok is written, before any member proceeds. The test fails if that
 // never happens.
-func (f *Cluster) Once(ok func(tracking.Run) bool, act func()) {
+func (f *Cluster) Once(ok func(runstate.Run) bool, act func()) {
 	f.T.Helper()
 	done := make(chan struct{})
 	f.trap.mu.Lock()
@@ -74,8 +75,8 @@ func (f *Cluster) Once(ok func(tracking.Run) bool, act func()) {
 }
 
 // InState returns a condition that is true while the turn of member is in state.
-func InState(member string, state tracking.State) func(tracking.Run) bool {
-	return func(r tracking.Run) bool {
+func InState(member string, state tracking.State) func(runstate.Run) bool {
+	return func(r runstate.Run) bool {
 		t := r.Turn(member)
 		return t != nil && t.State == state
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // A clusterWire is an http.RoundTripper that turns requests between members into direct method calls. It uses no
@@ -64,7 +65,7 @@ func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 		if r.Method != http.MethodPost {
 			return reply(http.StatusMethodNotAllowed, http.NoBody, nil)
 		}
-		opt := upgrade.CheckOptions{Here: true, Skip: r.URL.Query()["skip"], Probe: r.URL.Query().Has("probe")}
+		opt := api.CheckOptions{Here: true, Skip: r.URL.Query()["skip"], Probe: r.URL.Query().Has("probe")}
 		opt.Rollback, opt.RestoreData = r.URL.Query().Get("rollback"), r.URL.Query().Has("restore-data")
 		opt.Installed = r.URL.Query().Has("installed")
 		if r.Body != nil {

@@ -21,11 +21,13 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -129,7 +131,7 @@ func (c *Crowd) serve(id string, h http.Handler) *httptest.Server {
 // Boot starts a new Orchestrator and its HTTP API on m, and returns m once it runs.
 func (c *Crowd) Boot(m *Member) *Member {
 	c.T.Helper()
-	started, err := upgrade.BootAt(m.Path, upgrade.Identity{Product: "kvd", Version: "1.0.0"}, upgrade.Process{})
+	started, err := BootAt(m.Path, upgrade.Identity{Product: "kvd", Version: "1.0.0"}, guard.Process{})
 	if err != nil {
 		c.T.Fatal(err)
 	}
@@ -190,16 +192,17 @@ func noise(size int) []byte {
 	return b[:size]
 }
 
-func (c *Crowd) Stage(id string, p archivetest.Packed) (upgrade.Staged, error) {
-	return c.Members[id].Stage(c.T.Context(), bytes.NewReader(p.Bytes), upgrade.StageOptions{Size: int64(len(p.Bytes)), Digest: p.Digest})
+func (c *Crowd) Stage(id string, p archivetest.Packed) (api.Staged, error) {
+	return c.Members[id].Stage(c.T.Context(), bytes.NewReader(p.Bytes),
+		api.StageOptions{Size: int64(len(p.Bytes)), Digest: p.Digest})
 }
 
 // Run returns the run on record.
-func (c *Crowd) Run() tracking.Run { return load(c.T, c.Record, tracking.KeyRun, tracking.DecodeRun) }
+func (c *Crowd) Run() runstate.Run { return load(c.T, c.Record, runstate.KeyRun, runstate.DecodeRun) }
 
 // Report returns the report of the member id on record.
-func (c *Crowd) Report(id string) tracking.Report {
-	return load(c.T, c.Record, tracking.MemberKey(id), tracking.DecodeReport)
+func (c *Crowd) Report(id string) runstate.Report {
+	return load(c.T, c.Record, runstate.MemberKey(id), runstate.DecodeReport)
 }
 
 // Until waits until ok returns true, checking after each change of the record. It fails the test after hangLimit.

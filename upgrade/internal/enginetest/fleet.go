@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -144,12 +145,12 @@ func (f *Servers) Rest(d time.Duration) {
 }
 
 // Run returns the run on record.
-func (f *Servers) Run() tracking.Run {
-	return load(f.T, f.Backend.Handle().Record(), tracking.KeyRun, tracking.DecodeRun)
+func (f *Servers) Run() runstate.Run {
+	return load(f.T, f.Backend.Handle().Record(), runstate.KeyRun, runstate.DecodeRun)
 }
 
 // Until waits until ok reports true for the run, and returns that. It fails the test after two hours.
-func (f *Servers) Until(ok func(tracking.Run) bool) tracking.Run {
+func (f *Servers) Until(ok func(runstate.Run) bool) runstate.Run {
 	f.T.Helper()
 	ctx, cancel := context.WithTimeout(f.Ctx, 2*time.Hour)
 	defer cancel()
@@ -175,9 +176,9 @@ func (f *Servers) Begin(at, version string) {
 }
 
 // Ends waits for the end of the run, and fails the test unless that has the status want.
-func (f *Servers) Ends(want tracking.Status) tracking.Run {
+func (f *Servers) Ends(want tracking.Status) runstate.Run {
 	f.T.Helper()
-	r := f.Until(func(r tracking.Run) bool { return r.Status != tracking.Working })
+	r := f.Until(func(r runstate.Run) bool { return r.Status != tracking.Working })
 	if r.Status != want {
 		f.T.Fatalf("the run is %q, want %s: %s\n%v", r.Status, want, r.FinalState, r.Log)
 	}
@@ -186,7 +187,7 @@ func (f *Servers) Ends(want tracking.Status) tracking.Run {
 }
 
 // Upgrade upgrades the fleet to version through the member at, and fails the test unless the run finishes.
-func (f *Servers) Upgrade(at, version string) tracking.Run {
+func (f *Servers) Upgrade(at, version string) runstate.Run {
 	f.T.Helper()
 	f.Begin(at, version)
 	return f.Ends(tracking.Finished)

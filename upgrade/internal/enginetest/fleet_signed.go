@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
@@ -53,7 +54,7 @@ func Minor(version string) (n int) {
 // Stage stages version at a member.
 func (f *Servers) Stage(at, version string) {
 	f.T.Helper()
-	_, err := f.At(at).Stage(f.Ctx, bytes.NewReader(f.Release(version)), upgrade.StageOptions{By: "jane", Size: -1})
+	_, err := f.At(at).Stage(f.Ctx, bytes.NewReader(f.Release(version)), api.StageOptions{By: "jane", Size: -1})
 	if err != nil {
 		f.T.Fatal(err)
 	}

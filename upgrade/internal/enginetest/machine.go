@@ -21,6 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
@@ -47,7 +48,7 @@ type Machine struct {
 	peers   http.RoundTripper     // reaches the other members; nil if there are none
 	booted  func(*Proc)           // is called before the loop of a new process begins
 	Leaving func()                // is called when a process is about to restart
-	Seen    func(tracking.Run)    // is called after each write of the run, before Swap returns
+	Seen    func(runstate.Run)    // is called after each write of the run, before Swap returns
 	trap    *Trap                 // the trap of its Cluster, if any
 	Edit    func(*upgrade.Config) // edits the Config of every process that boots
 	Damaged bool                  // the journal is damaged, so Boot tolerates an error
@@ -215,7 +216,7 @@ func (m *Machine) Boot() *Proc {
 type watched struct {
 	tracking.Store
 	t    testing.TB
-	seen func(tracking.Run)
+	seen func(runstate.Run)
 }
 
 func (w watched) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
@@ -223,8 +224,8 @@ func (w watched) Swap(ctx context.Context, key string, old tracking.Revision, va
 		w.t.Errorf("a garbled text in %s: %s", key, value)
 	}
 	rev, err := w.Store.Swap(ctx, key, old, value)
-	if err == nil && key == tracking.KeyRun && w.seen != nil {
-		if r, err := tracking.DecodeRun(value); err == nil {
+	if err == nil && key == runstate.KeyRun && w.seen != nil {
+		if r, err := runstate.DecodeRun(value); err == nil {
 			w.seen(r)
 		}
 	}
@@ -240,7 +241,7 @@ func (m *Machine) membership() cluster.Membership {
 
 // RunToEnd boots the machine after each exit until the run has ended. It then stops the last process and returns the
 // run.
-func (m *Machine) RunToEnd() tracking.Run {
+func (m *Machine) RunToEnd() runstate.Run {
 	m.T.Helper()
 	for range 20 {
 		p := m.Boot()
@@ -254,11 +255,11 @@ func (m *Machine) RunToEnd() tracking.Run {
 		}
 	}
 	m.T.Fatalf("the run does not end:\n%s", m.Transcript())
-	return tracking.Run{}
+	return runstate.Run{}
 }
 
 // Run returns the run on record.
-func (m *Machine) Run() tracking.Run { return load(m.T, m.Record, tracking.KeyRun, tracking.DecodeRun) }
+func (m *Machine) Run() runstate.Run { return load(m.T, m.Record, runstate.KeyRun, runstate.DecodeRun) }
 
 // load returns the value of key, and fails the test if that cannot be read.
 func load[T any](t testing.TB, store tracking.Store, key string, decode func([]byte) (T, error)) T {

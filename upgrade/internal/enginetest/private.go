@@ -42,3 +42,8 @@ func WrapStarted(g *guard.Started, err error) (*upgrade.Started, error) {
 func Inner(p upgrade.Program) binfile.Program {
 	return binfile.Program{Path: p.Path, Info: p.Info, Sum: p.Digest}
 }
+
+// BootAt is like upgrade.Boot, for the binary at path and a simulated process.
+func BootAt(path string, id upgrade.Identity, process guard.Process) (*upgrade.Started, error) {
+	return WrapStarted(guard.BootAt(path, guard.Identity(id), process))
+}

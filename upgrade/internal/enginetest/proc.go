@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"testing/synctest"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
@@ -80,9 +82,9 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 var ErrKilled = errors.New("killed")
 
 // EndOfRun waits until the run has ended, and returns it. It returns an error if the process exits first.
-func (p *Proc) EndOfRun() (tracking.Run, error) {
-	var last tracking.Run
-	err := p.Until(p.Ctx, func(r tracking.Run) bool {
+func (p *Proc) EndOfRun() (runstate.Run, error) {
+	var last runstate.Run
+	err := p.Until(p.Ctx, func(r runstate.Run) bool {
 		last = r
 		return r.Status != tracking.Working && r.Status != tracking.Staging
 	})
@@ -90,7 +92,7 @@ func (p *Proc) EndOfRun() (tracking.Run, error) {
 }
 
 // Until waits until ok reports true for the run.
-func (p *Proc) Until(ctx context.Context, ok func(tracking.Run) bool) error {
+func (p *Proc) Until(ctx context.Context, ok func(runstate.Run) bool) error {
 	return p.record().Until(ctx, ok)
 }
 
@@ -131,3 +133,13 @@ func (p *Proc) isDead() bool { return p.Ctx.Err() != nil && !p.lingers.Load() }
 func (p *Proc) Wake() { p.record().Wake() }
 
 func (p *Proc) record() *record.Record { return *Private[*record.Record](p.Orchestrator) }
+
+// StoredRun returns the run in the record.
+func (p *Proc) StoredRun(t testing.TB) runstate.Run {
+	t.Helper()
+	run, err := p.Record(p.Ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return run
+}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/features"
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
@@ -57,7 +57,7 @@ func PackedWith(t *testing.T, manifest archive.Manifest, binary string) []byte {
 // Stage stages an unsigned archive of version on p, and fails the test on an error.
 func Stage(t *testing.T, p *Proc, version string) {
 	t.Helper()
-	if _, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, version))), upgrade.StageOptions{By: "jane",
+	if _, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, version))), api.StageOptions{By: "jane",
 		Size: -1}); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -17,10 +18,10 @@ const (
 )
 
 // Run returns the run on record.
-func (c *Replicated) Run() tracking.Run { return c.Machines["m1"].Run() }
+func (c *Replicated) Run() runstate.Run { return c.Machines["m1"].Run() }
 
 // Await waits until ok reports true for the run, and fails the test after two hours.
-func (c *Replicated) Await(what string, ok func(tracking.Run) bool) tracking.Run {
+func (c *Replicated) Await(what string, ok func(runstate.Run) bool) runstate.Run {
 	c.T.Helper()
 	for end := time.Now().Add(2 * time.Hour); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
 		if r := c.Run(); ok(r) {
@@ -28,13 +29,13 @@ func (c *Replicated) Await(what string, ok func(tracking.Run) bool) tracking.Run
 		}
 	}
 	c.T.Fatalf("never %s:\n%s", what, c.Machines["m1"].Transcript())
-	return tracking.Run{}
+	return runstate.Run{}
 }
 
 // AwaitLine waits for a line of that type about a member.
 func (c *Replicated) AwaitLine(member, kind string) (line tracking.Line) {
 	c.T.Helper()
-	c.Await(member+" "+kind, func(r tracking.Run) bool {
+	c.Await(member+" "+kind, func(r runstate.Run) bool {
 		for _, line = range r.Log {
 			if line.Member == member && line.Type == kind {
 				return true
@@ -48,7 +49,7 @@ func (c *Replicated) AwaitLine(member, kind string) (line tracking.Line) {
 // Settles waits until the run has ended, and a rollback that follows it too. It returns how the upgrade has ended.
 func (c *Replicated) Settles() tracking.Ending {
 	c.T.Helper()
-	c.Await("ended", func(r tracking.Run) bool { return r.Status != tracking.Working && !r.GoesBack() })
+	c.Await("ended", func(r runstate.Run) bool { return r.Status != tracking.Working && !r.GoesBack() })
 	c.After(5 * time.Second)
 	history, err := c.At("m1").History(c.Ctx)
 	c.Must(err)

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // errShutDown is the cause with which Run stops if the application has shut down one of its servers.
@@ -279,7 +279,7 @@ func (r *running) noteWhyServingEnded(shutdownRequest context.Context, cause err
 // hand-over, and that the engine has asked to stop. It logs those that outlast the time limit.
 func (r *running) awaitOldProcesses() {
 	const stops = 20 * time.Second // ample for their stop functions
-	limit := cmp.Or(r.c.Restart.DrainBound, restart.DefaultDrainBound) + stops
+	limit := cmp.Or(r.c.Restart.DrainBound, limits.DefaultDrainBound) + stops
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 

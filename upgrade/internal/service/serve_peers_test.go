@@ -24,6 +24,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
@@ -334,7 +335,7 @@ func TestRestartRereadsThePeersTLSFiles(t *testing.T) {
 	if err := os.Remove(keyFile); err != nil {
 		t.Fatal(err)
 	}
-	_, err = s.Orchestrator().Restart(t.Context(), upgrade.RestartOptions{})
+	_, err = s.Orchestrator().Restart(t.Context(), api.RestartOptions{})
 	if err == nil || !strings.Contains(err.Error(), keyFile) {
 		t.Errorf("got %v, want a refusal that names the key file", err)
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -31,7 +33,7 @@ func config(t *testing.T) *Config {
 	c := &Config{Package: "test", Product: "hello", Version: "1.0.0", Dir: filepath.Join(t.TempDir(), "u")}
 	c.Upgrade = upgrade.Config{AllowUnsigned: true, Watch: upgrade.WatchNever, Logger: hclog.NewNullLogger()}
 	var err error
-	c.Started, err = upgrade.BootAt(binary, c.identity(), upgrade.Process{})
+	c.Started, err = enginetest.BootAt(binary, c.identity(), guard.Process{})
 	if err != nil {
 		t.Fatal(err)
 	}

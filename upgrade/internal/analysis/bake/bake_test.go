@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -356,9 +358,9 @@ func TestRolledBackOnce(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	play(t, three, func(t *testing.T, s *scene) {
 		// An operator cancels the automatic rollback as soon as it begins.
-		isRollback := func(r tracking.Run) bool { return r.Kind == tracking.KindRollback }
+		isRollback := func(r runstate.Run) bool { return r.Kind == tracking.KindRollback }
 		s.Once(isRollback, func() {
-			go s.At("m1").Unstage(s.Ctx, upgrade.UnstageOptions{By: "jane"})
+			go s.At("m1").Unstage(s.Ctx, api.UnstageOptions{By: "jane"})
 		})
 
 		s.crash("m2", 3)
@@ -375,7 +377,7 @@ func TestCommitEndsIt(t *testing.T) {
 		// While a member is down, the commit is refused, and the bake time continues.
 		s.SetDowntime(10 * time.Minute)
 		s.crash("m3", 1)
-		enginetest.RefusedFor(t, s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}), "Baking")
+		enginetest.RefusedFor(t, s.At("m1").Commit(s.Ctx, api.CommitOptions{}), "Baking")
 		s.SetDowntime(time.Second)
 		s.after(10 * time.Minute)
 		if !s.At("m2").Guard.Observed() {
@@ -383,7 +385,7 @@ func TestCommitEndsIt(t *testing.T) {
 		}
 
 		// With all members up, it ends on each of them before the commit is written.
-		isCommitted := func(r tracking.Run) bool { return !r.Committed.IsZero() }
+		isCommitted := func(r runstate.Run) bool { return !r.Committed.IsZero() }
 		s.Once(isCommitted, func() {
 			for _, id := range three {
 				if s.At(id).Guard.Observed() {
@@ -391,7 +393,7 @@ func TestCommitEndsIt(t *testing.T) {
 				}
 			}
 		})
-		s.Must(s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}))
+		s.Must(s.At("m1").Commit(s.Ctx, api.CommitOptions{}))
 
 		// Crashes no longer roll back.
 		s.crash("m2", 4)

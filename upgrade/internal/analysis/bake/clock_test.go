@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -36,7 +36,7 @@ func TestClockStepDoesNotAllowACommit(t *testing.T) {
 		defer enginetest.Skew.Store(0)
 		enginetest.Skew.Store(int64(clockStep))
 
-		err := s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{})
+		err := s.At("m1").Commit(s.Ctx, api.CommitOptions{})
 
 		enginetest.RefusedFor(t, err, "Baking")
 	})
@@ -48,7 +48,7 @@ func TestMissedCommitEndsIt(t *testing.T) {
 		// Restore the bake time after the commit, as if the machine had missed it.
 		store := s.At("m1").Guard.Journal
 		beforeCommit := store.Now().Bake
-		s.Must(s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}))
+		s.Must(s.At("m1").Commit(s.Ctx, api.CommitOptions{}))
 		s.Must(store.Edit(func(j *journal.Journal) { j.Bake = beforeCommit }))
 
 		s.after(time.Minute)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -52,7 +53,7 @@ func (m *Monitor) Observe(v *decide.View) {
 
 // outranks reports whether a member reports its verdict on crashes in place of other, the verdict of canary analysis,
 // which may be nil.
-func outranks(run *tracking.Run, crashes, other *tracking.Analysis) bool {
+func outranks(run *runstate.Run, crashes, other *tracking.Analysis) bool {
 	if other == nil {
 		return true
 	}
@@ -163,7 +164,7 @@ func (m *Monitor) awaitSettings(ctx context.Context, bake journal.Bake) {
 
 // returned reports whether this member has undone a rollback, because the restored binary kept crashing. That alarm
 // lasts until an operator ends it, or next stages, starts or removes a run. run is the current run.
-func returned(bake journal.Bake, run *tracking.Run) bool {
+func returned(bake journal.Bake, run *runstate.Run) bool {
 	undone := bake.Restored && bake.Failed != "" && !bake.Over
 	if !undone || len(run.Log) == 0 {
 		return false
@@ -177,7 +178,7 @@ func returned(bake journal.Bake, run *tracking.Run) bool {
 }
 
 // isRunOf reports whether run has installed the binary that bake observes, and has not been removed.
-func isRunOf(bake journal.Bake, run *tracking.Run) bool {
+func isRunOf(bake journal.Bake, run *runstate.Run) bool {
 	return bake.Run == run.Chain() && run.Status != tracking.None
 }
 

@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -113,7 +115,7 @@ func TestCrashesAfterTheRun(t *testing.T) {
 	})
 
 	observed(t, "after a commit", vouches, func(t *testing.T, c *enginetest.Replicated, last string) {
-		c.Must(c.At("m1").Commit(c.Ctx, upgrade.CommitOptions{}))
+		c.Must(c.At("m1").Commit(c.Ctx, api.CommitOptions{}))
 		c.After(5 * time.Second)
 
 		crash(c, last, 4)
@@ -186,7 +188,7 @@ func TestCommitWithAMemberDown(t *testing.T) {
 	}
 	mustCommit := func(c *enginetest.Replicated) {
 		c.T.Helper()
-		c.Must(c.At("m1").Commit(c.Ctx, upgrade.CommitOptions{}))
+		c.Must(c.At("m1").Commit(c.Ctx, api.CommitOptions{}))
 		if c.At("m2").Journal().Bake.Active() {
 			c.T.Error("m2 could still roll back after the commit")
 		}
@@ -194,7 +196,7 @@ func TestCommitWithAMemberDown(t *testing.T) {
 
 	enginetest.InBubble(t, "that could roll back", func(t *testing.T) {
 		c := withM3Down(t, withReadable(nil))
-		enginetest.RefusedFor(t, c.At("m1").Commit(c.Ctx, upgrade.CommitOptions{}), "Baking")
+		enginetest.RefusedFor(t, c.At("m1").Commit(c.Ctx, api.CommitOptions{}), "Baking")
 
 		c.After(2 * time.Minute) // m3 is back
 		mustCommit(c)
@@ -222,14 +224,14 @@ func TestSkippedAnalysisObservesNothing(t *testing.T) {
 func TestRestartInTheObservation(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	restart := func(c *enginetest.Replicated, member string) {
-		_, err := c.At("m1").Restart(c.Ctx, upgrade.RestartOptions{Members: []string{member}})
+		_, err := c.At("m1").Restart(c.Ctx, api.RestartOptions{Members: []string{member}})
 		c.Must(err)
 	}
 
 	observed(t, "is no crash", withReadable(nil), func(t *testing.T, c *enginetest.Replicated, last string) {
 		for range 3 {
 			restart(c, last)
-			c.Await("the restart", func(r tracking.Run) bool { return r.Restart.Status == tracking.Finished })
+			c.Await("the restart", func(r runstate.Run) bool { return r.Restart.Status == tracking.Finished })
 			c.After(0)
 			if !c.At(last).Journal().Bake.Running {
 				t.Error("a crash right after the restart would not count")

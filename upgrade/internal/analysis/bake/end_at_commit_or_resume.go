@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
@@ -41,7 +42,7 @@ func (m *Monitor) End() error {
 // deleting the previous binaries, which an automatic rollback would need. answers are the other members' reports.
 // EndAll returns a refusal if a member does not respond, and may still roll back.
 func (m *Monitor) EndAll(
-	ctx context.Context, v *decide.View, answers map[string]api.PeerReport,
+	ctx context.Context, v *decide.View, answers map[string]peerapi.Report,
 ) (ended bool, err error) {
 	observed, silent := m.observedAndSilent(v, answers)
 	expires, mayStillRollBack := m.rollbackExpiry(v)
@@ -61,7 +62,7 @@ func (m *Monitor) EndAll(
 // observedAndSilent returns the other members of v that answer that they are still observed, and the IDs of those that
 // have not answered although the run has not excluded them.
 func (m *Monitor) observedAndSilent(
-	v *decide.View, answers map[string]api.PeerReport,
+	v *decide.View, answers map[string]peerapi.Report,
 ) (observed []cluster.Member, silent []string) {
 	for _, member := range v.Members {
 		id := string(member.ID)
@@ -109,7 +110,7 @@ func (m *Monitor) rollbackWindow(v *decide.View) time.Duration {
 }
 
 // isObserved reports whether the member that sent report is still in its observation or its bake time.
-func isObserved(report *api.PeerReport) bool {
+func isObserved(report *peerapi.Report) bool {
 	baking := report.Bake != nil && !report.Bake.Until.IsZero()
 	return baking || report.Observation != nil
 }

@@ -6,18 +6,18 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // Setback describes the last automatic rollback of this member, for other members. Excused means that the release may
 // not have been at fault, and Pending that this is still being determined.
-func (m *Monitor) Setback() api.PeerSetback {
+func (m *Monitor) Setback() peerapi.Setback {
 	setback := m.c.Started.Journal.Now().Setback
 	comparesReadiness := setback.Monitors(m.c.Started.Identity.Version, journal.Unready)
 	mayBeExcused := setback.Symptom == "" && !setback.Excused && time.Since(setback.At) < limits.ExcuseWait
 
-	return api.PeerSetback{
+	return peerapi.Setback{
 		Version: setback.Version,
 		At:      setback.At,
 		Excused: setback.Excused,

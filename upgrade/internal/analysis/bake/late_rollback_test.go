@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
@@ -56,7 +56,7 @@ func TestLateRollbackIsReported(t *testing.T) {
 	}
 
 	observed(t, "not an operator's", withReadable(nil), func(t *testing.T, c *enginetest.Replicated, _ string) {
-		c.RollsBack("m1", upgrade.RollbackOptions{By: "admin"})
+		c.RollsBack("m1", api.RollbackOptions{By: "admin"})
 		c.After(time.Minute)
 		wantState(c, state{version: "1.0.0"})
 		wantRolledBack(c, "")
@@ -69,7 +69,7 @@ func TestLateRollbackIsReported(t *testing.T) {
 		c.After(15 * time.Minute)
 		wantRolledBack(c, "1.1.0")
 
-		c.Must(c.At("m1").Commit(c.Ctx, upgrade.CommitOptions{}))
+		c.Must(c.At("m1").Commit(c.Ctx, api.CommitOptions{}))
 		c.After(time.Minute)
 		wantRolledBack(c, "")
 	})

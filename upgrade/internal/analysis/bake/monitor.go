@@ -8,8 +8,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -30,7 +30,7 @@ type Config struct {
 	Self    string
 	Started *guard.Started
 
-	LastRun func() tracking.Run // returns the run that the control loop last saw
+	LastRun func() runstate.Run // returns the run that the control loop last saw
 	Observe func(context.Context) (decide.View, error)
 	// These are methods of turn.Checker.
 	WhyNoRollback, Unreadable func(context.Context) (why string, known bool)

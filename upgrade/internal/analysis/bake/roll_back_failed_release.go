@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 const handleTimeout = 2 * time.Minute
@@ -165,7 +167,7 @@ func (m *Monitor) rollBack(ctx context.Context, bake journal.Bake, fault string)
 
 // whyNotAttempted returns a phrase for the alarm if the recorded run or the history rules out an automatic rollback of
 // the release of bake, and otherwise "".
-func whyNotAttempted(run *tracking.Run, history []tracking.Ending, bake journal.Bake) string {
+func whyNotAttempted(run *runstate.Run, history []tracking.Ending, bake journal.Bake) string {
 	working := run.Status == tracking.Working
 	if working && run.Chain() == bake.Run {
 		return "" // the release is still being installed, so the history cannot show an earlier attempt
@@ -182,7 +184,7 @@ func whyNotAttempted(run *tracking.Run, history []tracking.Ending, bake journal.
 
 // whyNotTarget returns a phrase for the alarm if the members cannot roll back to target, and otherwise "". failed is
 // the version that has failed, and answers are the other members' reports.
-func (m *Monitor) whyNotTarget(view *decide.View, answers map[string]api.PeerReport, failed, target string) string {
+func (m *Monitor) whyNotTarget(view *decide.View, answers map[string]peerapi.Report, failed, target string) string {
 	if target == "" || target == failed {
 		// Just after a start no member answers, so a target may still be found.
 		unanswered := func(member cluster.Member) bool {
@@ -200,7 +202,7 @@ func (m *Monitor) whyNotTarget(view *decide.View, answers map[string]api.PeerRep
 // whyTargetIsDistrusted returns a phrase for the alarm if a member would have to restore its previous binary, but has
 // revoked the key that signed it. Otherwise it returns "". In a fleet, a member whose previous binary is not target
 // installs an archive instead.
-func whyTargetIsDistrusted(view *decide.View, answers map[string]api.PeerReport, target string) string {
+func whyTargetIsDistrusted(view *decide.View, answers map[string]peerapi.Report, target string) string {
 	for _, member := range view.Members {
 		answer := answers[string(member.ID)]
 		usesPreviousBinary := !view.Fleet || answer.Previous == target

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -81,7 +82,7 @@ func TestWatchLastsUntilTheRunEnds(t *testing.T) {
 		upgradeM2AndM3(c)
 		crash(c, "m3", 3)
 		c.Settles()
-		_, err := c.At("m1").Retry(t.Context(), upgrade.RetryOptions{Skip: []string{"failed-before"}})
+		_, err := c.At("m1").Retry(t.Context(), api.RetryOptions{Skip: []string{"failed-before"}})
 		c.Must(err)
 		c.AwaitLine("m3", "member.rejoining")
 
@@ -171,6 +172,6 @@ func TestReadableCounts(t *testing.T) {
 		c.MustUpgrade("1.1.0")
 
 		answer.Store(hookVouches)
-		c.RollsBack("m1", upgrade.RollbackOptions{})
+		c.RollsBack("m1", api.RollbackOptions{})
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -76,7 +77,7 @@ func replaceMachines(fleet *enginetest.Servers, old ...string) {
 // checkWarnsOfAlarm reports whether the preflight checks on p warn of an alarm.
 func checkWarnsOfAlarm(t *testing.T, p *enginetest.Proc) bool {
 	t.Helper()
-	report, err := p.Check(t.Context(), upgrade.CheckOptions{})
+	report, err := p.Check(t.Context(), api.CheckOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,10 +155,10 @@ func TestEndOfAnAlarm(t *testing.T) {
 	inBubble(t, "an operator restarts the members", func(t *testing.T) {
 		clients, fleet := alarmedFleet(t)
 
-		if _, err := fleet.At("a").Restart(t.Context(), upgrade.RestartOptions{}); err != nil {
+		if _, err := fleet.At("a").Restart(t.Context(), api.RestartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		fleet.Until(func(run tracking.Run) bool { return run.Restart.Status == tracking.Finished })
+		fleet.Until(func(run runstate.Run) bool { return run.Restart.Status == tracking.Finished })
 		rest(aWhile)
 
 		wantAlarmStands(t, clients, fleet.At("c"))
@@ -194,7 +195,7 @@ func TestEndOfAnAlarm(t *testing.T) {
 			t.Errorf("next steps: %+v, want resume among them", advice)
 		}
 
-		if err := fleet.At("a2").Resume(t.Context(), upgrade.PauseOptions{By: "jane"}); err != nil {
+		if err := fleet.At("a2").Resume(t.Context(), api.PauseOptions{By: "jane"}); err != nil {
 			t.Fatal(err)
 		}
 		rest(aWhile)
@@ -205,7 +206,7 @@ func TestEndOfAnAlarm(t *testing.T) {
 	inBubble(t, "an operator commits", func(t *testing.T) {
 		clients, fleet := alarmedFleet(t)
 
-		if err := fleet.At("c").Commit(t.Context(), upgrade.CommitOptions{}); err != nil {
+		if err := fleet.At("c").Commit(t.Context(), api.CommitOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		rest(aWhile)

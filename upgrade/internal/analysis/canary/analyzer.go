@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -35,7 +36,7 @@ type Config struct {
 // Facts are the parts of the control loop's latest view that the Analyzer needs.
 type Facts struct {
 	Binary     string // digest of the running binary
-	Run        tracking.Run
+	Run        runstate.Run
 	Leads      bool // this member is the leader, and not the only member
 	Standalone bool
 }

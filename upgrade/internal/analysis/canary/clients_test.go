@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -199,7 +200,7 @@ func inBubble(t *testing.T, name string, test func(*testing.T)) {
 }
 
 // lineAt returns the time of the first line of that type about a member, and fails the test if there is none.
-func lineAt(t *testing.T, run tracking.Run, member, kind string) time.Time {
+func lineAt(t *testing.T, run runstate.Run, member, kind string) time.Time {
 	t.Helper()
 	for _, line := range run.Log {
 		if line.Member == member && line.Type == kind {
@@ -211,7 +212,7 @@ func lineAt(t *testing.T, run tracking.Run, member, kind string) time.Time {
 }
 
 // trialOf returns for how long a member was on trial, until the line of the type end.
-func trialOf(t *testing.T, run tracking.Run, member, end string) time.Duration {
+func trialOf(t *testing.T, run runstate.Run, member, end string) time.Duration {
 	t.Helper()
 	return lineAt(t, run, member, end).Sub(lineAt(t, run, member, "member.rejoining"))
 }
@@ -232,7 +233,7 @@ func wantVersions(t *testing.T, servers *enginetest.Cluster, want string) {
 	}
 }
 
-func wantFinished(t *testing.T, run tracking.Run) {
+func wantFinished(t *testing.T, run runstate.Run) {
 	t.Helper()
 	if run.Status != tracking.Finished {
 		t.Errorf("the run is %s, want %s: %s", run.Status, tracking.Finished, run.FinalState)

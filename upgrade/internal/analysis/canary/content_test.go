@@ -75,7 +75,7 @@ func TestChangedRouteHoldsTheRunUntilResume(t *testing.T) {
 			}
 
 			// An operator accepts the change, which raises no further alarm.
-			servers.Must(servers.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
+			servers.Must(servers.At("m1").Resume(t.Context(), api.PauseOptions{}))
 			rest(5 * time.Minute)
 			wantVersions(t, servers, allMembers)
 			if got := statusOf(t, servers.At("m1")).Alarms; len(got) > 0 {
@@ -86,7 +86,7 @@ func TestChangedRouteHoldsTheRunUntilResume(t *testing.T) {
 			}
 
 			// The accepted change does not shorten the trial of the next leader.
-			run := servers.At("m1").Snapshot().Run
+			run := servers.At("m1").StoredRun(t)
 			leaderTrial := lineAt(t, run, "m2", "leader.accepted").Sub(lineAt(t, run, "m3", "member.done"))
 			if leaderTrial < time.Minute {
 				t.Errorf("the leader's trial took %v, want at least a minute:\n%v", leaderTrial, run.Log)
@@ -118,7 +118,7 @@ func TestReleaseAfterLostContent(t *testing.T) {
 			rest(3 * time.Minute)
 			wantAlarm(t, servers.At("m1"), "JSON key")
 			if tc.resume {
-				servers.Must(servers.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
+				servers.Must(servers.At("m1").Resume(t.Context(), api.PauseOptions{}))
 				rest(2 * time.Second)
 			}
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -38,7 +39,7 @@ func TestDegradationHoldsTheRun(t *testing.T) {
 		}
 
 		// An operator overrules the alarm, which does not return.
-		servers.Must(servers.At("m3").Resume(t.Context(), upgrade.PauseOptions{}))
+		servers.Must(servers.At("m3").Resume(t.Context(), api.PauseOptions{}))
 		servers.Ends()
 		wantVersions(t, servers, allMembers)
 		rest(11 * time.Minute)
@@ -58,7 +59,7 @@ func TestDegradationHoldsTheRun(t *testing.T) {
 	inBubble(t, "and an operator's pause outlasts it", func(t *testing.T) {
 		clients, servers := heldCluster(t)
 
-		servers.Must(servers.At("m1").Pause(t.Context(), upgrade.PauseOptions{By: "jane"}))
+		servers.Must(servers.At("m1").Pause(t.Context(), api.PauseOptions{By: "jane"}))
 		clients.fail(never)
 		rest(5 * time.Minute)
 
@@ -69,8 +70,8 @@ func TestDegradationHoldsTheRun(t *testing.T) {
 	inBubble(t, "and the end of that pause does not overrule it", func(t *testing.T) {
 		_, servers := heldCluster(t)
 
-		servers.Must(servers.At("m1").Pause(t.Context(), upgrade.PauseOptions{By: "jane"}))
-		servers.Must(servers.At("m1").Resume(t.Context(), upgrade.PauseOptions{By: "john"}))
+		servers.Must(servers.At("m1").Pause(t.Context(), api.PauseOptions{By: "jane"}))
+		servers.Must(servers.At("m1").Resume(t.Context(), api.PauseOptions{By: "john"}))
 		rest(time.Minute)
 
 		wantRunHeld(t, servers.At("m1"), "on m2")
@@ -91,7 +92,7 @@ func TestDegradationHoldsTheRun(t *testing.T) {
 	inBubble(t, "and can be rolled back", func(t *testing.T) {
 		_, servers := heldCluster(t)
 
-		_, err := servers.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
+		_, err := servers.At("m1").Rollback(t.Context(), api.RollbackOptions{Now: true})
 		servers.Must(err)
 		rest(2 * time.Minute)
 
@@ -172,7 +173,7 @@ func TestTroubleAfterTheRun(t *testing.T) {
 			}
 
 			// A commit ends the alarm and the analysis.
-			servers.Must(servers.At("m1").Commit(t.Context(), upgrade.CommitOptions{}))
+			servers.Must(servers.At("m1").Commit(t.Context(), api.CommitOptions{}))
 			rest(5 * time.Second)
 			wantNoAlarm(t, servers.At("m1"))
 			if got := servers.At("m1").Journal().Analysis.Baseline; got != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
@@ -56,7 +57,7 @@ func sampleFor61Seconds(t *testing.T, run tracking.Status, clients func(*traffic
 			Ready:   func() bool { return true },
 			Sampled: record,
 		})
-		analyzer.Observe(canary.Facts{Run: tracking.Run{Status: run}})
+		analyzer.Observe(canary.Facts{Run: runstate.Run{Status: run}})
 
 		ctx, cancel := context.WithTimeout(t.Context(), 61500*time.Millisecond)
 		defer cancel()

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -162,7 +164,7 @@ func TestImmediateRetryIsJudged(t *testing.T) {
 		servers := newClients(t, onNewVersion).cluster(nil, "m1")
 		servers.UpgradesTo(newVersion)
 
-		_, err := servers.At("m1").Retry(t.Context(), upgrade.RetryOptions{Skip: []string{"failed-before"}})
+		_, err := servers.At("m1").Retry(t.Context(), api.RetryOptions{Skip: []string{"failed-before"}})
 		servers.Must(err)
 		run := servers.Ends()
 
@@ -182,7 +184,7 @@ func TestCancelledCanaryFinishesItsTrial(t *testing.T) {
 		rest(5 * time.Second)
 
 		asked := time.Now()
-		go servers.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{})
+		go servers.At("m1").Unstage(t.Context(), api.UnstageOptions{})
 		servers.AwaitRemoved()
 		if took := time.Since(asked); took > 5*time.Second {
 			t.Errorf("the cancellation took %v, want at most 5 s", took)
@@ -395,7 +397,7 @@ func TestNoRollbackWhileTheRecordIsUnreadable(t *testing.T) {
 		}
 
 		fleet.Begin("a", newVersion)
-		fleet.Until(func(run tracking.Run) bool {
+		fleet.Until(func(run runstate.Run) bool {
 			turn := run.Turn("b")
 			return turn != nil && turn.State == tracking.Rejoining
 		})

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 )
@@ -98,7 +99,7 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 
 // doubtProlongsTrial reports whether the analysis has a doubt for which the trial must continue. That holds even after
 // the trial's own run, unless the next run is waiting and no requests arrive to settle the doubt.
-func (c *comparison) doubtProlongsTrial(run *tracking.Run, now time.Time) bool {
+func (c *comparison) doubtProlongsTrial(run *runstate.Run, now time.Time) bool {
 	nextRunWaits := run.Status == tracking.Working && run.Chain() != c.Run
 	noRecentRequests := now.Sub(c.lastRequest) >= 2*noticeSilence
 	if nextRunWaits && noRecentRequests {

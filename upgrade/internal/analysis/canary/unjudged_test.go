@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -40,7 +41,7 @@ func TestHotFixAfterCancel(t *testing.T) {
 		clients.leave()
 		servers.Start("m1", upgrade.StartOptions{})
 		rest(12 * time.Second)
-		servers.Must(servers.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{}))
+		servers.Must(servers.At("m1").Unstage(t.Context(), api.UnstageOptions{}))
 		servers.AwaitRemoved()
 
 		began := time.Now()

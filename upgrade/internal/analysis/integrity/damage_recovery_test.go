@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -24,7 +25,7 @@ func TestResultAwaitsTheCheckOfARecovery(t *testing.T) {
 		}
 		return App{Apply: miscounts, Hook: hook}
 	}
-	failed := func(r tracking.Run) bool { return r.Status == tracking.Failed }
+	failed := func(r runstate.Run) bool { return r.Status == tracking.Failed }
 
 	// The run waits for a quick checksum.
 	play(t, "1s", withSlowChecksum(time.Second), three, func(t *testing.T, c *Replicated) {

@@ -132,7 +132,7 @@ func binaryOf(c *Replicated, id string) binfile.Program {
 // rollBackNow requests a rollback as an operator would, and waits until three members run 1.0.0.
 func rollBackNow(c *Replicated) {
 	c.T.Helper()
-	_, err := c.At("m1").Rollback(c.Ctx, upgrade.RollbackOptions{Now: true})
+	_, err := c.At("m1").Rollback(c.Ctx, api.RollbackOptions{Now: true})
 	c.Must(err)
 	c.Settles()
 	c.Want(AllOld)
@@ -142,7 +142,7 @@ func rollBackNow(c *Replicated) {
 func pauseAtTrialOf(c *Replicated, id string) {
 	c.T.Helper()
 	c.AwaitLine(id, "member.rejoining")
-	c.Must(c.At("m1").Pause(c.T.Context(), upgrade.PauseOptions{}))
+	c.Must(c.At("m1").Pause(c.T.Context(), api.PauseOptions{}))
 }
 
 func TestWrongReplicaIsRolledBackAndHealed(t *testing.T) {
@@ -330,7 +330,7 @@ func TestLastingDamage(t *testing.T) {
 
 			// The next upgrade does not make the damaged member the leader.
 			c.Sim.Lead("m1")
-			c.Must(c.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{}))
+			c.Must(c.At("m1").Unstage(t.Context(), api.UnstageOptions{}))
 			c.AwaitRemoved()
 			c.Start("m1", upgrade.StartOptions{Skip: []string{api.CheckCanary, "failed-before"}})
 			c.Ends()

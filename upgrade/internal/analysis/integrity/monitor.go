@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
@@ -139,7 +140,7 @@ func (m *Monitor) Observe(ctx context.Context, v *decide.View) {
 }
 
 // diverged reports whether this old binary mishandles the log entries of the release of run. The caller holds m.mu.
-func (m *Monitor) diverged(run *tracking.Run) bool {
+func (m *Monitor) diverged(run *runstate.Run) bool {
 	// Only recent damage under an upgraded leader shows that.
 	cannotFollow := m.causedDamage() && m.damage.Following && !m.damage.Snapshotted
 	if !cannotFollow {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -69,7 +68,7 @@ func TestUpgradedReplicasDiffer(t *testing.T) {
 	play(t, "the damage outlasts resume", miscountsIf(firstLeader), three, func(t *testing.T, c *Replicated) {
 		awaitHeldBeforeM1(c)
 
-		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
+		c.Must(c.At("m1").Resume(t.Context(), api.PauseOptions{}))
 		c.WantEnd("", "", AllNew)
 		wantDamaged(c, "m2")
 	})

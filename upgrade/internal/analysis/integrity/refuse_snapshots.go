@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -109,7 +110,7 @@ func (m *Monitor) noteTrialStage(stage string) {
 
 // noteMixed notes the unfinished upgrade, if any, that has left this member on its old binary, and whether the member
 // has followed an upgraded leader in it. run is the current run. The caller holds m.mu.
-func (m *Monitor) noteMixed(upgrade journal.Mixed, run *tracking.Run) {
+func (m *Monitor) noteMixed(upgrade journal.Mixed, run *runstate.Run) {
 	m.followed = ""
 	if upgrade.Followed {
 		m.followed = upgrade.Run

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -101,7 +102,7 @@ func droppingNewEntries(app App, result error) App {
 }
 
 // indexOfLine returns the position of the first line of that type in the transcript of run, or -1.
-func indexOfLine(run tracking.Run, kind string) int {
+func indexOfLine(run runstate.Run, kind string) int {
 	return slices.IndexFunc(run.Log, func(line tracking.Line) bool { return line.Type == kind })
 }
 
@@ -192,7 +193,7 @@ func TestCrashInTheSnapshotRollsBack(t *testing.T) {
 	app := App{Persist: persistsIfOld(crashes), Edit: skip(api.CheckLeaderTrial)}
 	play(t, "on another follower than the first", app, three, func(t *testing.T, c *Replicated) {
 		// m2 restarts with a damage file, so m3 gets the snapshot trial.
-		c.Await("m3 has its turn", func(r tracking.Run) bool { return r.Turn("m3") != nil })
+		c.Await("m3 has its turn", func(r runstate.Run) bool { return r.Turn("m3") != nil })
 		c.Must(os.WriteFile(binfile.DamagePath(binaryOf(c, "m2")), []byte("?"), 0o600))
 		c.At("m2").Kill(ErrKilled)
 
@@ -227,7 +228,7 @@ func TestOutcomesOfTheSnapshotTrial(t *testing.T) {
 	})
 
 	play(t, "the follower is down", slow, three, func(t *testing.T, c *Replicated) {
-		run := c.Await("a snapshot", func(r tracking.Run) bool {
+		run := c.Await("a snapshot", func(r runstate.Run) bool {
 			turn := r.Turn("m1")
 			return turn != nil && turn.Snapshot != ""
 		})
@@ -252,7 +253,7 @@ func TestOutcomesOfTheSnapshotTrial(t *testing.T) {
 		}
 
 		// An operator can overrule the alarm.
-		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
+		c.Must(c.At("m1").Resume(t.Context(), api.PauseOptions{}))
 		c.WantEnd("", "", AllNew)
 	})
 }
@@ -270,7 +271,7 @@ func TestRollbackHealsAcceptedMembers(t *testing.T) {
 	play(t, "after a pause", app, three, func(t *testing.T, c *Replicated) {
 		pauseAtTrialOf(c, "m2")
 		c.After(9*time.Minute + 40*time.Second)
-		c.Must(c.At("m1").Resume(t.Context(), upgrade.PauseOptions{}))
+		c.Must(c.At("m1").Resume(t.Context(), api.PauseOptions{}))
 
 		c.WantEnd(reasons.LeaderFailed, "", AllOld)
 		wantIntact(c)
@@ -471,7 +472,7 @@ func TestPlanShowsWhatIsNotSeen(t *testing.T) {
 			c := NewReplicated(t, tc.app, three...)
 			Stage(t, c.At("m1"), "1.1.0")
 
-			plan, err := c.At("m1").Plan(t.Context(), upgrade.CheckOptions{})
+			plan, err := c.At("m1").Plan(t.Context(), api.CheckOptions{})
 			c.Must(err)
 
 			text := strings.Join(plan.Cost, "\n")

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -89,7 +90,7 @@ func (s *scene) upload(version string, key archive.PrivateKey) {
 	})
 
 	ctx := s.T.Context()
-	if _, err := process.Stage(ctx, bytes.NewReader(packed.Bytes), upgrade.StageOptions{Size: -1}); err != nil {
+	if _, err := process.Stage(ctx, bytes.NewReader(packed.Bytes), api.StageOptions{Size: -1}); err != nil {
 		s.T.Fatal(err)
 	}
 	if _, err := process.Start(ctx, upgrade.StartOptions{}); err != nil {
@@ -147,7 +148,7 @@ func (s *scene) wantInstalled(want string) {
 }
 
 // wantFinished lets the run end, and fails the test unless it has finished with that version installed.
-func (s *scene) wantFinished(version string) tracking.Run {
+func (s *scene) wantFinished(version string) runstate.Run {
 	s.T.Helper()
 	run := s.RunToEnd()
 	if run.Status != tracking.Finished {
@@ -193,7 +194,7 @@ func (s *scene) wantRollbackWorks() {
 	s.T.Helper()
 	process := s.Boot()
 	synctest.Wait()
-	if _, err := process.Rollback(s.T.Context(), upgrade.RollbackOptions{}); err != nil {
+	if _, err := process.Rollback(s.T.Context(), api.RollbackOptions{}); err != nil {
 		s.T.Fatal(err)
 	}
 	<-process.Ended
@@ -290,7 +291,7 @@ func eachDeadEnd(t *testing.T, test func(t *testing.T, s *scene, tc deadEnd)) {
 }
 
 // wantAdviceToSkip fails the test unless status, with run in place of its own, advises a retry without this check.
-func wantAdviceToSkip(t *testing.T, status upgrade.Status, run upgrade.StatusRun) {
+func wantAdviceToSkip(t *testing.T, status upgrade.Status, run api.StatusRun) {
 	t.Helper()
 	status.Run = &run
 	got := fmt.Sprint(situation.Of(&status, time.Now()).Next)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
@@ -157,12 +158,12 @@ func (p *Checker) isDue(interval time.Duration) bool {
 // replies do not confirm their progress, each with the reason. Those that are shutting down are marked down in v.
 func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
 	v.Local.Unconfirmed = map[string]string{}
-	v.Local.Restart.Replies = map[string]tracking.Report{}
+	v.Local.Restart.Replies = map[string]runstate.Report{}
 
 	for _, reply := range p.ask(ctx, witnesses, q) {
 		id := string(reply.Member.ID)
 		if reply.Err == nil {
-			v.Local.Restart.Replies[id] = tracking.Report{Boot: reply.Boot, Standing: reply.Standing}
+			v.Local.Restart.Replies[id] = runstate.Report{Boot: reply.Boot, Standing: reply.Standing}
 		}
 
 		// In a rolling restart, members do not keep their reports current.
@@ -184,7 +185,7 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 }
 
 // isOutdated reports whether a member's report in the record differs from its reply.
-func isOutdated(report tracking.Report, reply *peer.Reply) bool {
+func isOutdated(report runstate.Report, reply *peer.Reply) bool {
 	return reply.Boot != report.Boot || reply.Standing != decide.StandingIn(report)
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -40,7 +41,7 @@ func wantUpgraded(c *Replicated) tracking.Ending {
 func TestNoStepReliesOnAStalledMember(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	tests := map[string]struct {
-		stallsWhen   func(tracking.Run) bool
+		stallsWhen   func(runstate.Run) bool
 		wantVersions string
 	}{
 		"admission": {stallsWhen: InState("m2", tracking.Accepted), wantVersions: OnlyM2},
@@ -124,7 +125,7 @@ func TestStalledMemberRestarts(t *testing.T) {
 			c.With("m3", stall)
 			c.Sim.SetHealthy("m3", healthy)
 
-			c.RollsBack("m1", upgrade.RollbackOptions{})
+			c.RollsBack("m1", api.RollbackOptions{})
 
 			c.Want(AllOld)
 		})
@@ -135,7 +136,7 @@ func TestStalledMemberRestarts(t *testing.T) {
 		c.AwaitLine("", "run.paused")
 		c.With("m3", stall)
 
-		_, err := c.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
+		_, err := c.At("m1").Rollback(t.Context(), api.RollbackOptions{Now: true})
 		c.Must(err)
 		c.Settles()
 
@@ -169,7 +170,7 @@ func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
 
 		c.With("m3", stall)
 		c.After(5 * time.Second)
-		_, err := c.At("m1").Retry(t.Context(), upgrade.RetryOptions{Skip: []string{"failed-before"}})
+		_, err := c.At("m1").Retry(t.Context(), api.RetryOptions{Skip: []string{"failed-before"}})
 		c.Must(err)
 
 		wantUpgraded(c)
@@ -200,7 +201,7 @@ func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
 		c.With("m2", stall)
 		c.After(10 * time.Second)
 
-		_, err := c.At("m1").Rollback(t.Context(), upgrade.RollbackOptions{Now: true})
+		_, err := c.At("m1").Rollback(t.Context(), api.RollbackOptions{Now: true})
 		c.Must(err)
 		c.Settles()
 

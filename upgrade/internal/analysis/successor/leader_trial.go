@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
@@ -59,7 +60,7 @@ func (t *trial) inRun() bool { return t.ended.IsZero() }
 func (t *trial) afterRun() bool { return !t.inRun() && !t.watch }
 
 // obsolete reports whether the trial has outlasted its run, and has no purpose any more. run is the current run.
-func (t *trial) obsolete(run *tracking.Run) bool {
+func (t *trial) obsolete(run *runstate.Run) bool {
 	if !t.afterRun() {
 		return false
 	}

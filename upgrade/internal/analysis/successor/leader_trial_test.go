@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -115,12 +116,12 @@ func wantOldLeaderToUpgradeAtOnce(c *Replicated) {
 // wantResumeToFinish overrules the alarm that holds the run, and checks that all members are then upgraded.
 func wantResumeToFinish(c *Replicated) {
 	c.T.Helper()
-	c.Must(c.At("m1").Resume(c.T.Context(), upgrade.PauseOptions{}))
+	c.Must(c.At("m1").Resume(c.T.Context(), api.PauseOptions{}))
 	c.WantEnd("", "", AllNew)
 }
 
 // wantInPlan checks that a sentence about the cost of the staged upgrade contains text.
-func wantInPlan(c *Replicated, options upgrade.CheckOptions, text string) {
+func wantInPlan(c *Replicated, options api.CheckOptions, text string) {
 	c.T.Helper()
 	plan, err := c.At("m1").Plan(c.T.Context(), options)
 	c.Must(err)
@@ -444,7 +445,7 @@ func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
 func TestCancelledTrialIsNoPass(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	cancel := func(c *Replicated) {
-		c.Must(c.At("m1").Unstage(c.Ctx, upgrade.UnstageOptions{}))
+		c.Must(c.At("m1").Unstage(c.Ctx, api.UnstageOptions{}))
 		c.After(5 * time.Second)
 	}
 
@@ -535,7 +536,7 @@ func TestStepsDownInTheRollbackToo(t *testing.T) {
 	app := App{Request: failsIfNew, Edit: blockRecordWhile(&recordDown)}
 
 	play(t, "", app, func(t *testing.T, c *Replicated) {
-		c.Await("m2 is rolled back", func(r tracking.Run) bool {
+		c.Await("m2 is rolled back", func(r runstate.Run) bool {
 			turn := r.Turn("m2")
 			return r.Kind == tracking.KindRollback && turn != nil && turn.State == tracking.Rejoining
 		})
@@ -678,12 +679,12 @@ func TestPlanShowsLeaderTrial(t *testing.T) {
 		c := NewReplicated(t, App{}, "m1", "m2", "m3")
 		Stage(t, c.At("m1"), "1.1.0")
 
-		wantInPlan(c, upgrade.CheckOptions{}, "only after 1.1.0 has passed a trial as the leader")
+		wantInPlan(c, api.CheckOptions{}, "only after 1.1.0 has passed a trial as the leader")
 
-		wantInPlan(c, upgrade.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
+		wantInPlan(c, api.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
 
 		c.Sim.RefuseTransfers(errors.ErrUnsupported)
-		wantInPlan(c, upgrade.CheckOptions{}, "because leadership cannot be transferred")
+		wantInPlan(c, api.CheckOptions{}, "because leadership cannot be transferred")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -86,7 +87,7 @@ func TestLongerMinHealthyNeverShortensTrials(t *testing.T) {
 		InBubble(t, name, func(t *testing.T) {
 			c := NewReplicated(t, App{Request: everyMemberServes, Edit: tc.edit}, "m1", "m2", "m3")
 			Stage(t, c.At("m1"), "1.1.0")
-			wantInPlan(c, upgrade.CheckOptions{}, tc.wantPlan)
+			wantInPlan(c, api.CheckOptions{}, tc.wantPlan)
 
 			c.Start("m1", upgrade.StartOptions{})
 			wantTrials(t, c, tc.wantCanary, tc.wantLeader)

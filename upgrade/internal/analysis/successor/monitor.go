@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -43,7 +44,7 @@ type Config struct {
 	Damaged         func() string
 	DamagedAsLeader func() bool
 
-	LastRun func() tracking.Run // the run that the control loop last saw
+	LastRun func() runstate.Run // the run that the control loop last saw
 
 	InFleet    bool
 	MinHealthy time.Duration // as configured on this member
@@ -234,7 +235,7 @@ func (m *Monitor) trialDue(v *decide.View) bool {
 }
 
 // storeRollbackBar copies to the journal why no member may roll back run, if run has installed this binary.
-func (m *Monitor) storeRollbackBar(run *tracking.Run) {
+func (m *Monitor) storeRollbackBar(run *runstate.Run) {
 	why := decide.RollbackBar(run)
 	if why == "" {
 		return

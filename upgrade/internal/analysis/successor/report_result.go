@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -76,7 +77,7 @@ func supersedes(next, last *tracking.Analysis) bool {
 
 // Report adds to standing, this member's status for the coordinator, how its new binary has crashed or failed as the
 // leader, and any reason why it could not be rolled back.
-func (m *Monitor) Report(standing *tracking.Standing) {
+func (m *Monitor) Report(standing *runstate.Standing) {
 	state := m.c.Started.Journal.Now()
 	reportLeaderFailures(standing, &state.Bake)
 
@@ -103,7 +104,7 @@ func (m *Monitor) Report(standing *tracking.Standing) {
 
 // reportLeaderFailures adds to standing how the binary has crashed or failed as the leader. These facts come from bake,
 // in the journal, so they are reported after a rollback too.
-func reportLeaderFailures(standing *tracking.Standing, bake *journal.Bake) {
+func reportLeaderFailures(standing *runstate.Standing, bake *journal.Bake) {
 	asLeader := bake.Leader
 	if asLeader.Crashes > 0 || asLeader.Failure != "" {
 		standing.Run = asLeader.Run

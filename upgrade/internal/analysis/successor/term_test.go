@@ -197,7 +197,7 @@ func TestLeadershipReturnsOnlyToAFitVoter(t *testing.T) {
 	unreadable := &forwarding{forwarded: forever, edit: unreadableAfter3Minutes}
 	play(t, "a rollback is forbidden", unreadable.app(), func(t *testing.T, c *Replicated) {
 		c.AwaitLine("m3", "member.rejoining")
-		c.Must(c.At("m1").Pause(t.Context(), upgrade.PauseOptions{}))
+		c.Must(c.At("m1").Pause(t.Context(), api.PauseOptions{}))
 		c.After(4 * time.Minute)
 
 		c.Sim.Lead("m2")

@@ -51,7 +51,7 @@ func (b bundle) stage(version string, more ...string) *Proc {
 		Product: "kvd", Program: "kvd", Version: version, Counter: uint64(Minor(version)), Key: b.key, Files: files,
 	})
 	p := b.Boot()
-	if _, err := p.Stage(b.T.Context(), bytes.NewReader(packed.Bytes), StageOptions{Size: -1}); err != nil {
+	if _, err := p.Stage(b.T.Context(), bytes.NewReader(packed.Bytes), api.StageOptions{Size: -1}); err != nil {
 		b.T.Fatal(err)
 	}
 	return p
@@ -82,7 +82,7 @@ func (b bundle) rollBack(version, helper string) {
 	b.T.Helper()
 	p := b.Boot()
 	synctest.Wait()
-	_, err := p.Rollback(b.T.Context(), RollbackOptions{})
+	_, err := p.Rollback(b.T.Context(), api.RollbackOptions{})
 	b.finish(p, err, version, helper)
 }
 

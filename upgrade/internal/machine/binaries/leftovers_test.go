@@ -11,8 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -78,7 +80,7 @@ func TestNonRegularFileAtReservedPath(t *testing.T) {
 				p := m.Boot()
 				defer p.End()
 				synctest.Wait() // it has swept
-				_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
+				_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), api.StageOptions{Size: -1})
 				if no := WantRefusal(t, err, NotReady, "PrerequisiteFailed"); !strings.Contains(no.Message, path) {
 					t.Error(no.Message)
 				}
@@ -122,9 +124,9 @@ func TestRemovedBeforeTheTurnIsClosed(t *testing.T) {
 		}
 		var p *Proc
 		var early []string
-		m.Seen = func(r tracking.Run) { // the loop waits for this
+		m.Seen = func(r runstate.Run) { // the loop waits for this
 			if r.Status == tracking.Failed && !p.Journal().Idle() {
-				if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
+				if err := p.Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 					t.Error(err)
 				}
 				early = m.ExtraFiles()

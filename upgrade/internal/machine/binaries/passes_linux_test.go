@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -49,7 +50,7 @@ func TestBinaryReadAndWriteCounts(t *testing.T) {
 		m.Edit = func(c *Config) { c.Archives = store }
 		p := m.Boot()
 		next := PackedAs(t, "1.1.0", Ballast()+Script("1.1.0")) // of the same size, and differs late
-		if _, err := p.Stage(t.Context(), bytes.NewReader(next), StageOptions{Size: -1}); err != nil {
+		if _, err := p.Stage(t.Context(), bytes.NewReader(next), api.StageOptions{Size: -1}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

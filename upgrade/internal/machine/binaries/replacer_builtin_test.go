@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -12,12 +13,12 @@ func TestBuiltInByName(t *testing.T) {
 	m := NewMachine(t)
 	m.Edit = func(c *Config) { c.Replacer = &Executable{Program: c.Started.Program} }
 	p := m.Boot()
-	report, err := p.Check(t.Context(), CheckOptions{})
+	report, err := p.Check(t.Context(), api.CheckOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range report.Checks {
-		if c.ID == "dir-space" && c.Result == NotRun {
+		if c.ID == "dir-space" && c.Result == api.NotRun {
 			t.Errorf("not asked: %s", c.Seen)
 		}
 	}

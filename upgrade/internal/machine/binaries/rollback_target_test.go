@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -23,7 +24,7 @@ func rollingBack(t *testing.T) *Machine {
 	if r, err := p.EndOfRun(); err != nil || r.Status != tracking.Finished {
 		t.Fatalf("%v: %s", err, r.FinalState)
 	}
-	if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
+	if _, err := p.Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	<-p.Ended
@@ -100,16 +101,16 @@ func wantTarget(t *testing.T, m *Machine, p *Proc) {
 	if s, err := p.Status(t.Context()); err != nil || s.Members[0].Previous == nil || *s.Members[0].Previous != "1.0.0" {
 		t.Errorf("the status knows of no way back: %+v, %v", s.Members, err)
 	}
-	RefusedFor(t, p.Commit(t.Context(), CommitOptions{}), "NotFinished")
+	RefusedFor(t, p.Commit(t.Context(), api.CommitOptions{}), "NotFinished")
 	for name, again := range map[string]func() (string, error){
-		"rollback": func() (string, error) { return p.Rollback(t.Context(), RollbackOptions{}) },
-		"retry":    func() (string, error) { return p.Retry(t.Context(), RetryOptions{}) },
+		"rollback": func() (string, error) { return p.Rollback(t.Context(), api.RollbackOptions{}) },
+		"retry":    func() (string, error) { return p.Retry(t.Context(), api.RetryOptions{}) },
 	} {
 		if _, err := again(); !strings.Contains(fmt.Sprint(err), "rolled back here before") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := p.Retry(t.Context(), RetryOptions{Skip: []string{"failed-before"}}); err != nil {
+	if _, err := p.Retry(t.Context(), api.RetryOptions{Skip: []string{"failed-before"}}); err != nil {
 		t.Fatal(err)
 	}
 	<-p.Ended
@@ -131,15 +132,15 @@ func TestCommitDeletesFailedRollbackTarget(t *testing.T) {
 			t.Fatalf("%v: %s", err, r.FinalState)
 		}
 		synctest.Wait()
-		if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := p.Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if err := p.Commit(t.Context(), CommitOptions{}); err != nil {
+		if err := p.Commit(t.Context(), api.CommitOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		_, err := p.Rollback(t.Context(), RollbackOptions{Skip: []string{"failed-before"}})
+		_, err := p.Rollback(t.Context(), api.RollbackOptions{Skip: []string{"failed-before"}})
 		if no := new(Refusal); !errors.As(err, &no) || no.Reason != "Committed" && no.Reason != "NoPrevious" {
 			t.Errorf("after the commit: %v", err)
 		}
@@ -166,7 +167,7 @@ func TestRollbackTargetLost(t *testing.T) {
 			t.Fatalf("%v: %s", err, r.FinalState)
 		}
 		synctest.Wait()
-		if _, err := p.Rollback(t.Context(), RollbackOptions{Skip: []string{"failed-before"}}); err == nil ||
+		if _, err := p.Rollback(t.Context(), api.RollbackOptions{Skip: []string{"failed-before"}}); err == nil ||
 			p.Binaries.PreviousVersion() != "" {
 			t.Errorf("%q is said to be kept: %v", p.Binaries.PreviousVersion(), err)
 		}
@@ -189,7 +190,7 @@ func TestTakeBackKeepsTheTarget(t *testing.T) {
 		}
 		p := m.Boot()
 		defer p.End()
-		if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := p.Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		r, err := p.EndOfRun()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -107,7 +108,7 @@ func (s *Set) keepRunning(ctx context.Context, running archive.Digest) error {
 
 // Prune makes the rollback target the previous binary once the run r has ended, and deletes the binaries that can no
 // longer be rollback targets.
-func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
+func (s *Set) Prune(ctx context.Context, r runstate.Run) error {
 	if r.Status == tracking.Working || !s.started.Journal.Now().Idle() {
 		return nil
 	}
@@ -145,14 +146,14 @@ func mayBecomeTarget(version, running string, ranOnAll []string) bool {
 
 // rollbackVersion returns the version that ran on all members before running, or "". It prefers one that was not
 // rejected.
-func rollbackVersion(run *tracking.Run, running string) string {
+func rollbackVersion(run *runstate.Run, running string) string {
 	good := slices.DeleteFunc(slices.Clone(run.Ran), func(ran string) bool { return slices.Contains(run.Rejected, ran) })
 	return cmp.Or(decide.Before(good, running), decide.Before(run.Ran, running))
 }
 
 // neededVersions returns the versions that stay after run in any case: those that a fleet needs to admit an older
 // archive, and the last good one unless a rollback is forbidden.
-func (s *Set) neededVersions(run *tracking.Run) []string {
+func (s *Set) neededVersions(run *runstate.Run) []string {
 	needed := []string{s.lowerBound(run.Fleet.Target.Version), s.lowerBound(run.Fleet.Before.Version)}
 	if earlier := s.started.Journal.Now().Kept; earlier != nil && earlier.Shut {
 		return needed

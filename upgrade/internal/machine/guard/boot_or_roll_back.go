@@ -85,10 +85,15 @@ type Gate struct {
 	Used   atomic.Bool                 // the application or a load balancer consults the gate
 }
 
-// Process mirrors upgrade.Process.
+// A Process tells [BootAt] how a simulated server is restarted and when it has died. The zero value stands for the
+// operating system's process.
 type Process struct {
+	// Start replaces the process with the binary at path. It returns only if that fails, or if there is no process to
+	// stop yet.
 	Start func(path string) error
-	Gone  <-chan struct{}
+
+	// Gone is closed when the process has died, after which nothing acts on its behalf.
+	Gone <-chan struct{}
 }
 
 // Boot finds and locks the running binary, reads its journal, and continues any trial or rollback. It implements
@@ -123,7 +128,7 @@ func Boot(id Identity, back RestoreFunc) (*Started, error) {
 	return s, err
 }
 
-// BootAt is like Boot for a simulated process whose binary is at path. It implements upgrade.BootAt.
+// BootAt is like Boot for a simulated process whose binary is at path.
 func BootAt(path string, id Identity, process Process) (*Started, error) {
 	s := NewStarted(id)
 	s.Process = process

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/proccaps"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
@@ -18,7 +19,7 @@ type Privileges struct {
 
 // PrivilegesOf returns the capabilities of this process, which runs the binary p, or nil if they are unknown.
 func PrivilegesOf(p binfile.Program) *Privileges {
-	process, err := capabilities.OfProcess()
+	process, err := proccaps.OfProcess()
 	if err != nil {
 		return nil
 	}

@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 const (
@@ -35,7 +35,7 @@ const probeEnv = "LEADERLAST_PROBE"
 
 // An Answer is what a binary reports when it is probed.
 type Answer struct {
-	api.Answer
+	peerapi.Answer
 	Settings
 }
 
@@ -70,15 +70,15 @@ func answer(id Identity, settings Settings, question string, supported ...string
 		return 2
 	}
 
-	identity := api.Answer{
+	identity := peerapi.Answer{
 		Nonce:    nonce,
 		Product:  id.Product,
 		Version:  id.Version,
 		Variant:  id.Variant,
 		OS:       Goos,
 		Arch:     Goarch,
-		Reads:    []int{tracking.Format},
-		Writes:   tracking.Format,
+		Reads:    []int{runstate.Format},
+		Writes:   runstate.Format,
 		Features: strings.Join(supported, " "),
 	}
 	err = json.NewEncoder(out).Encode(Answer{Answer: identity, Settings: settings})
@@ -126,9 +126,9 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 
 // AskInstalled probes the file at the path of the running binary, and checks that it could take that binary's place.
 // Nobody has verified the file, so it is not started if it would take the probe for an ordinary start.
-func AskInstalled(ctx context.Context, s *Started, limit time.Duration) (api.Answer, error) {
+func AskInstalled(ctx context.Context, s *Started, limit time.Duration) (peerapi.Answer, error) {
 	if !fileCanAnswer(s.Program.Path) {
-		return api.Answer{}, errors.New("it is incomplete, compressed, or built without this library")
+		return peerapi.Answer{}, errors.New("it is incomplete, compressed, or built without this library")
 	}
 
 	a, err := AskAsServer(ctx, s.Start, s.Program.Path, limit)
@@ -141,7 +141,7 @@ func AskInstalled(ctx context.Context, s *Started, limit time.Duration) (api.Ans
 // Ask starts the binary at path as a probe and returns its answer. The process gets no arguments, and only the
 // executable and library search paths from the environment. It is killed after limit, and has exited when Ask returns.
 // An error ends with the binary's last output.
-func Ask(ctx context.Context, path string, limit time.Duration) (api.Answer, error) {
+func Ask(ctx context.Context, path string, limit time.Duration) (peerapi.Answer, error) {
 	env := slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
 		return name != "PATH" && name != "LD_LIBRARY_PATH" && name != "DYLD_LIBRARY_PATH"
@@ -242,18 +242,18 @@ func startProbe(ctx context.Context, path, dir string, env []string, w *os.File,
 
 // CheckAnswer returns an error if the probe's answer a shows that the binary must not be installed as the given
 // product, version and variant.
-func CheckAnswer(a api.Answer, product, version, variant string) error {
+func CheckAnswer(a peerapi.Answer, product, version, variant string) error {
 	return matches(a, "the binary in the archive", "its manifest says", product, version, variant)
 }
 
 // CheckPreviousAnswer is like [CheckAnswer] for the previous binary: it checks the probe's answer before a rollback.
-func CheckPreviousAnswer(a api.Answer, product, version string) error {
+func CheckPreviousAnswer(a peerapi.Answer, product, version string) error {
 	return matches(a, "the previous binary", "the journal says", product, version, "")
 }
 
 // matches checks a probe's answer against the expected product, version (want) and variant, this platform, and the
 // record format. In errors, subject names the binary and source the origin of want.
-func matches(a api.Answer, subject, source, product, want, variant string) error {
+func matches(a peerapi.Answer, subject, source, product, want, variant string) error {
 	switch {
 	case a.Product != product:
 		return fmt.Errorf("%s identifies itself as %q, not %q", subject, a.Product, product)
@@ -263,10 +263,11 @@ func matches(a api.Answer, subject, source, product, want, variant string) error
 		return fmt.Errorf("%s reports that it was built for %s/%s; this is %s/%s", subject, a.OS, a.Arch, Goos, Goarch)
 	case variant != "" && a.Variant != "" && a.Variant != variant:
 		return fmt.Errorf("%s reports variant %q; this server is %q", subject, a.Variant, variant)
-	case !slices.Contains(a.Reads, tracking.Format):
-		return fmt.Errorf("%s reads record formats %v; the record is written in %d", subject, a.Reads, tracking.Format)
-	case a.Writes > tracking.Format:
-		return fmt.Errorf("%s immediately writes record format %d; this one reads up to %d", subject, a.Writes, tracking.Format)
+	case !slices.Contains(a.Reads, runstate.Format):
+		return fmt.Errorf("%s reads record formats %v; the record is written in %d", subject, a.Reads, runstate.Format)
+	case a.Writes > runstate.Format:
+		return fmt.Errorf("%s immediately writes record format %d; this one reads up to %d", subject, a.Writes,
+			runstate.Format)
 	}
 	return nil
 }

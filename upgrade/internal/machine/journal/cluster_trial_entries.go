@@ -48,7 +48,7 @@ type LeaderBaseline struct {
 // A Mixed records an upgrade that has not finished, and has left this member on the old binary. The record may lose that
 // run, while the versions still differ.
 type Mixed struct {
-	Run      string         `json:"run"` // tracking.Run.Chain
+	Run      string         `json:"run"` // runstate.Run.Chain
 	Old      archive.Digest `json:"old"`
 	Followed bool           `json:"followed,omitempty"` // the member has made way for an upgraded leader
 }

@@ -2,7 +2,7 @@ package journal
 
 import (
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 )
 
 // A Fleet is the state that a fleet member keeps across restarts. It is zero outside fleets.
@@ -41,10 +41,10 @@ type Fleet struct {
 	// record means that the database has lost commits.
 	Rev  uint64 `json:"rev,omitempty"`
 	Seen string `json:"seen,omitempty"`
-	Mark string `json:"mark,omitempty"` // marker of revision Rev; see tracking.FleetState.Trail
+	Mark string `json:"mark,omitempty"` // marker of revision Rev; see runstate.FleetState.Trail
 
-	// Outcomes is this member's copy of tracking.FleetState.Outcomes.
-	Outcomes []tracking.Outcome `json:"outcomes,omitempty"`
+	// Outcomes is this member's copy of runstate.FleetState.Outcomes.
+	Outcomes []runstate.Outcome `json:"outcomes,omitempty"`
 }
 
 // Adopt assigns j to this machine, which is identified by here.Host, here.Name and here.Place. here.Member is a fresh

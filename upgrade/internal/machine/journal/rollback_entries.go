@@ -11,7 +11,7 @@ import (
 
 // A Rollback is what the newer binary passes to the one that a rollback run restores.
 type Rollback struct {
-	Run      string         `json:"run"`  // tracking.Run.Chain
+	Run      string         `json:"run"`  // runstate.Run.Chain
 	From     archive.Digest `json:"from"` // the newer binary
 	Analysis Analysis       `json:"analysis,omitzero"`
 

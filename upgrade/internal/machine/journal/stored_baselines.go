@@ -12,7 +12,7 @@ import (
 // restart. The zero value means that the new binary is not judged.
 type Analysis struct {
 	ID         string         `json:"id"`  // identifies this attempt
-	Run        string         `json:"run"` // tracking.Run.Chain
+	Run        string         `json:"run"` // runstate.Run.Chain
 	Old        archive.Digest `json:"old"`
 	New        archive.Digest `json:"new"`
 	Version    string         `json:"version"` // version of New
@@ -43,7 +43,7 @@ type LastGood struct {
 	AsLeader json.RawMessage  `json:"as_leader,omitempty"`
 	Before   tracking.Traffic `json:"before,omitzero"`
 
-	Run      string   `json:"run,omitempty"`      // tracking.Run.Chain of the release under that alarm
+	Run      string   `json:"run,omitempty"`      // runstate.Run.Chain of the release under that alarm
 	Finding  string   `json:"finding,omitempty"`  // the key of the finding that raised it here
 	Accepted []string `json:"accepted,omitempty"` // the changes since Version that operators have accepted
 

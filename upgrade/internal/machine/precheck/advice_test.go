@@ -9,24 +9,25 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // A binary that starts but does not match its archive gets advice about the mismatch, not about starting.
 func TestAdviceForMismatchedBinary(t *testing.T) {
-	answer := func(edit func(*api.Answer)) api.Answer {
-		a := api.Answer{Product: "provd", Version: "1.1.0", OS: runtime.GOOS, Arch: runtime.GOARCH}
+	answer := func(edit func(*peerapi.Answer)) peerapi.Answer {
+		a := peerapi.Answer{Product: "provd", Version: "1.1.0", OS: runtime.GOOS, Arch: runtime.GOARCH}
 		edit(&a)
 		return a
 	}
 	for name, c := range map[string]struct {
-		answer api.Answer
+		answer peerapi.Answer
 		want   string
 	}{
-		"version":  {answer(func(a *api.Answer) { a.Version = "1.0.0-dev" }), "upgrade pack --version 1.0.0-dev."},
-		"product":  {answer(func(a *api.Answer) { a.Product = "kvd" }), "Pack the binary of provd"},
-		"platform": {answer(func(a *api.Answer) { a.OS = "plan9" }), "Put a binary built for that platform under bin/" + runtime.GOOS},
-		"formats":  {answer(func(*api.Answer) {}), "an intermediate release"},
+		"version":  {answer(func(a *peerapi.Answer) { a.Version = "1.0.0-dev" }), "upgrade pack --version 1.0.0-dev."},
+		"product":  {answer(func(a *peerapi.Answer) { a.Product = "kvd" }), "Pack the binary of provd"},
+		"platform": {answer(func(a *peerapi.Answer) { a.OS = "plan9" }), "Put a binary built for that platform under bin/" + runtime.GOOS},
+		"formats":  {answer(func(*peerapi.Answer) {}), "an intermediate release"},
 	} {
 		p := healthyMachine(t)
 		p.Probe = func(context.Context) error {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/version"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // newBinaryStarts checks that the binary to be installed starts and answers the probe.
@@ -68,7 +68,7 @@ func (p Machine) nextUpgrade(ctx context.Context) finding {
 // MismatchError is the error for a new binary whose answer to the probe does not match its archive.
 type MismatchError struct {
 	Err              error
-	Answer           api.Answer
+	Answer           peerapi.Answer
 	Product, Version string // as declared in the manifest
 }
 

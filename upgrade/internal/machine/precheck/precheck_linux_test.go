@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -211,7 +212,7 @@ func failingPrereqs() map[string]failing {
 		}},
 		"restart-policy": {seen: "app.service has Restart=no", fix: "Restart=always", make: func(t *testing.T) Machine {
 			p := healthyMachine(t)
-			p.Method.Policy = func(context.Context) error { return &restart.PolicyError{Unit: "app.service", Restart: "no"} }
+			p.Method.Policy = func(context.Context) error { return &supervisor.PolicyError{Unit: "app.service", Restart: "no"} }
 			return p
 		}},
 		"server-ready": {seen: "no database", make: func(t *testing.T) Machine {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // restartPolicy checks that the supervisor restarts the server however the new binary exits.
@@ -28,7 +27,7 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 		return passes("%v", err).titled(p.withoutSupervisor())
 	}
 
-	var policy *restart.PolicyError
+	var policy *supervisor.PolicyError
 	if !errors.As(err, &policy) { // the method could not determine the policy
 		return notRun("%v", err)
 	}
@@ -39,7 +38,7 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 }
 
 // policyOnlyWarns reports whether the problem with the supervisor's restart policy is a warning rather than a blocker.
-func (p Machine) policyOnlyWarns(policy *restart.PolicyError) bool {
+func (p Machine) policyOnlyWarns(policy *supervisor.PolicyError) bool {
 	if policy.CleanOnly { // the server is still restarted after a crash
 		return true
 	}
@@ -51,7 +50,7 @@ func (p Machine) policyOnlyWarns(policy *restart.PolicyError) bool {
 }
 
 // policyFailure words the finding for a supervisor that may not restart the server.
-func policyFailure(policy *restart.PolicyError) finding {
+func policyFailure(policy *supervisor.PolicyError) finding {
 	title := "The server is not restarted if it crashes."
 	consequence := "If the new binary crashes, the service stays down."
 	switch {
@@ -82,7 +81,7 @@ func (p Machine) withoutSupervisor() string {
 }
 
 // restartAlwaysCommand returns a shell command with which the operator can set Restart=always in the systemd unit.
-func restartAlwaysCommand(policy *restart.PolicyError) (command string) {
+func restartAlwaysCommand(policy *supervisor.PolicyError) (command string) {
 	if policy.User {
 		return sysinfo.ShellLine("systemctl", "--user", "edit", policy.Unit)
 	}

@@ -7,15 +7,15 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // An upgrade is refused if the supervisor would not restart the server. It only warns if that applies just to clean
 // exits, or in a rollback.
 func TestRestartPolicy(t *testing.T) {
-	no := &restart.PolicyError{Unit: "app.service", Restart: "no"}
+	no := &supervisor.PolicyError{Unit: "app.service", Restart: "no"}
 	for _, tt := range []struct {
 		name      string
 		policyErr error
@@ -29,10 +29,10 @@ func TestRestartPolicy(t *testing.T) {
 		{"never", no, "", nil, api.Fail, api.Blocker, "/etc/systemd/system/app.service.d"},
 		{"never, skipped", no, "", []string{"restart-policy"}, api.Skipped, api.Blocker, "Restart=always"},
 		{"never, in a rollback", no, "sha256:1", nil, api.Fail, api.Warning, "Restart=always"},
-		{"not after a clean end", &restart.PolicyError{Unit: "app.service", Restart: "on-failure", CleanOnly: true}, "", nil, api.Fail, api.Warning, "Restart=always"},
-		{"of a user", &restart.PolicyError{Unit: "app.service", Restart: "no", User: true}, "", nil, api.Fail, api.Blocker, "systemctl --user edit app.service"},
-		{"of another manager", &restart.PolicyError{Seen: "it does not", Todo: "Tell it.", Command: "tell"}, "", nil, api.Fail, api.Blocker, "tell"},
-		{"of another manager, perhaps", &restart.PolicyError{Doubtful: true, Seen: "who knows", Todo: "Tell it.", Command: "tell"}, "", nil, api.Fail, api.Warning, "tell"},
+		{"not after a clean end", &supervisor.PolicyError{Unit: "app.service", Restart: "on-failure", CleanOnly: true}, "", nil, api.Fail, api.Warning, "Restart=always"},
+		{"of a user", &supervisor.PolicyError{Unit: "app.service", Restart: "no", User: true}, "", nil, api.Fail, api.Blocker, "systemctl --user edit app.service"},
+		{"of another manager", &supervisor.PolicyError{Seen: "it does not", Todo: "Tell it.", Command: "tell"}, "", nil, api.Fail, api.Blocker, "tell"},
+		{"of another manager, perhaps", &supervisor.PolicyError{Doubtful: true, Seen: "who knows", Todo: "Tell it.", Command: "tell"}, "", nil, api.Fail, api.Warning, "tell"},
 		{"unknown", errors.New("no bus"), "", nil, api.NotRun, api.Blocker, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -319,7 +319,7 @@ func (p *process) kill(ctx context.Context) error {
 	return nil
 }
 
-// socketsEnv is restart.Variable.
+// socketsEnv is startup.SocketsEnv.
 const socketsEnv = "LEADERLAST_SOCKETS"
 
 // inheritedVars are the environment variables that describe state passed from one server process to the next. A fresh

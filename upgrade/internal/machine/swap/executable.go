@@ -114,7 +114,7 @@ func (e *Executable) Swap(op string) (*swap, error) {
 	}
 
 	if !filepath.IsAbs(e.Program.Path) {
-		return nil, s.wrap(fmt.Errorf("its path is not absolute; use FindProgram: %w", fs.ErrInvalid))
+		return nil, s.wrap(fmt.Errorf("its path is not absolute; use ProgramAt: %w", fs.ErrInvalid))
 	}
 	if runtime.GOOS == "windows" {
 		return nil, s.wrap(fmt.Errorf("a running binary cannot be replaced by one rename here: %w", errors.ErrUnsupported))

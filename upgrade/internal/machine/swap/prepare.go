@@ -71,7 +71,7 @@ func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string
 		return nil, nil, err
 	}
 	if !info.Mode.IsRegular() {
-		return nil, nil, fmt.Errorf("it is not a regular file but %v; resolve links before (FindProgram does): %w",
+		return nil, nil, fmt.Errorf("it is not a regular file but %v; resolve links before (Boot does): %w",
 			info.Mode.Type(), fs.ErrInvalid)
 	}
 

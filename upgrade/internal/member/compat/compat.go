@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/features"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -34,7 +34,7 @@ func BinaryFeatures() []string {
 
 // Report completes a member's report before it is written. A coordinator with 0.7.0 would otherwise upgrade one member
 // at a time.
-func Report(r *tracking.Report) {
+func Report(r *runstate.Report) {
 	if r.Checked != nil {
 		checked := *r.Checked // other reports may share it
 		checked.Waves = true
@@ -44,7 +44,7 @@ func Report(r *tracking.Report) {
 
 // Run completes a run before it is written. A member with 0.7.0 would otherwise assume that the coordinator knows
 // nothing of busy members, the leader's trial, or downloads by wave.
-func Run(r *tracking.Run) {
+func Run(r *runstate.Run) {
 	r.Turns = slices.Clone(r.Turns) // other runs may share them
 	for i := range r.Turns {
 		turn := &r.Turns[i]

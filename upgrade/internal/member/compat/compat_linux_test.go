@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -18,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // written is the input of testdata/listen.go.
@@ -26,7 +28,7 @@ type written struct {
 	BinaryFeatures []string
 	Runs           []json.RawMessage
 	Report         json.RawMessage
-	Answer         api.PeerReport
+	Answer         peerapi.Report
 	Journal        journal.Journal
 	Plan           api.PlanReport
 
@@ -42,9 +44,9 @@ type recorder struct {
 func (r recorder) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	r.to.mu.Lock()
 	switch key {
-	case tracking.KeyRun:
+	case runstate.KeyRun:
 		r.to.Runs = append(r.to.Runs, bytes.Clone(value))
-	case tracking.MemberKey("m2"):
+	case runstate.MemberKey("m2"):
 		r.to.Report = bytes.Clone(value)
 	}
 	r.to.mu.Unlock()
@@ -70,7 +72,7 @@ func TestOldestLibraryHearsWhatItNeeds(t *testing.T) {
 		enginetest.Stage(t, f.At("m1"), "1.1.0")
 
 		var err error
-		all.Plan, err = f.At("m1").Plan(f.Ctx, upgrade.CheckOptions{})
+		all.Plan, err = f.At("m1").Plan(f.Ctx, api.CheckOptions{})
 		f.Must(err)
 		all.Answer, err = f.At("m1").PeerReport(f.Ctx)
 		f.Must(err)
@@ -79,7 +81,7 @@ func TestOldestLibraryHearsWhatItNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		record := func(_ string, c *upgrade.Config) { c.Fleet = recordedFleet{c.Fleet, all} }
 		f := enginetest.NewSignedServers(t, record, "a", "b")
-		options := upgrade.StageOptions{Size: -1, FetchByWave: true}
+		options := api.StageOptions{Size: -1, FetchByWave: true}
 		if _, err := f.At("a").Stage(f.Ctx, bytes.NewReader(f.Release("1.1.0")), options); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -188,7 +189,7 @@ func retryAfter(err error) time.Duration {
 // acknowledge records in the run that the application was notified of its result, unless that run has been removed. A
 // later coordinator then does not repeat the notification.
 func (n *Notifier) acknowledge(ctx context.Context, run string) error {
-	return n.c.Record.Update(ctx, n.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
+	return n.c.Record.Update(ctx, n.c.Record.ReadRun, func(v decide.View) (*runstate.Run, error) {
 		if v.Run.ID != run || v.Run.Status == tracking.None || v.Run.Told == run {
 			return nil, nil
 		}

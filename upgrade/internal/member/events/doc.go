@@ -16,6 +16,6 @@
 //     most one earlier run.
 //   - Only the coordinator delivers, oldest first and with backoff, until the hook returns nil or [ErrGivenUp]. A new
 //     coordinator continues the delivery, so each message is delivered at least once.
-//   - tracking.Run.Told records that a run's result was delivered, so that no member queues it again.
+//   - runstate.Run.Told records that a run's result was delivered, so that no member queues it again.
 //   - Without a hook, nothing is read or written.
 package events

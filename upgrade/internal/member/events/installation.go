@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -102,7 +103,7 @@ func (i *Installation) loadSharedName(ctx context.Context) {
 	i.last = clusterName(members) // the fallback until a name is stored
 
 	// A write is safe only if all members have this library. That is known once the cluster has had a run.
-	if run, _, _ := i.Store.Load(ctx, tracking.KeyRun); len(run) > 0 {
+	if run, _, _ := i.Store.Load(ctx, runstate.KeyRun); len(run) > 0 {
 		i.loadOrStoreName(ctx, i.last)
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -41,7 +42,7 @@ func sender(t *testing.T, fleet, binary string, store tracking.Store, addrs ...s
 
 func TestInstallationNames(t *testing.T) {
 	fleet, idle, upgraded := trackingtest.NewMemory(), trackingtest.NewMemory(), trackingtest.NewMemory()
-	upgraded.Swap(t.Context(), tracking.KeyRun, "", []byte("{}"))
+	upgraded.Swap(t.Context(), runstate.KeyRun, "", []byte("{}"))
 	taken := map[string]string{}
 	for name, pair := range map[string][2][2]string{
 		"server":        {sender(t, "", "/a", idle, "a"), sender(t, "", "/a", idle, "a")},

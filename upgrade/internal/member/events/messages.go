@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -20,7 +21,7 @@ const stuckAfter = 2 * time.Minute
 
 // messagesOf returns the notifications that apply to run at the time now. due is the time until another one applies if
 // run does not change, or 0 for never.
-func messagesOf(run *tracking.Run, now time.Time) (all []message, due time.Duration) {
+func messagesOf(run *runstate.Run, now time.Time) (all []message, due time.Duration) {
 	if !run.Fleet.HaltedAt.IsZero() {
 		all = append(all, haltMessage(run))
 	}
@@ -48,7 +49,7 @@ func messagesOf(run *tracking.Run, now time.Time) (all []message, due time.Durat
 
 // stuckMessages returns a notification if run has waited for manual intervention for stuckAfter. If the wait is still
 // shorter than that, due is the remaining time. title describes the run.
-func stuckMessages(run *tracking.Run, title string, now time.Time) (stuck []message, due time.Duration) {
+func stuckMessages(run *runstate.Run, title string, now time.Time) (stuck []message, due time.Duration) {
 	waiting := run.WaitsFor()
 	if waiting == nil || situation.ReasonOf(waiting.Reason).Wait != situation.Manual {
 		return nil, 0
@@ -60,16 +61,16 @@ func stuckMessages(run *tracking.Run, title string, now time.Time) (stuck []mess
 }
 
 // haltMessage returns the notification that the fleet of run is halted.
-func haltMessage(run *tracking.Run) message {
+func haltMessage(run *runstate.Run) message {
 	// No run ID, because a halt outlasts runs.
-	subject := tracking.Run{Archive: tracking.Archive{Product: run.Archive.Product}}
+	subject := runstate.Run{Archive: runstate.Archive{Product: run.Archive.Product}}
 	at := run.Fleet.HaltedAt
 	text := "the fleet needs manual intervention: " + run.Fleet.Halted + ". Next: check the status, then resume."
 	return noticeMessage(&subject, "upgrade.waiting", reasons.CommitsLost, stamp(at), at, text)
 }
 
 // startedMessage returns the notification that run has started. title is the subject of the text.
-func startedMessage(run *tracking.Run, title string) message {
+func startedMessage(run *runstate.Run, title string) message {
 	text := title + " started" + decide.By(run.By)
 	if why := run.Note().Reason; why != "" {
 		text += " (" + why + ")"
@@ -78,7 +79,7 @@ func startedMessage(run *tracking.Run, title string) message {
 }
 
 // pausedMessage returns the notification that run is paused. title is the subject of the text.
-func pausedMessage(run *tracking.Run, title string) message {
+func pausedMessage(run *runstate.Run, title string) message {
 	var text string
 	if run.PausedBy == decide.ByAnalysis {
 		text = title + " is held until the alarm of the canary analysis clears. " +
@@ -90,7 +91,7 @@ func pausedMessage(run *tracking.Run, title string) message {
 }
 
 // alarmMessages returns the notifications about alarms of the canary analysis.
-func alarmMessages(run *tracking.Run) []message {
+func alarmMessages(run *runstate.Run) []message {
 	var all []message
 
 	// Report the most recent end of an alarm in the transcript.
@@ -108,9 +109,9 @@ func alarmMessages(run *tracking.Run) []message {
 
 	// Report the alarms taken over from earlier runs. Each keeps the notification ID that it had in its own run.
 	for _, earlier := range run.Alarms {
-		itsRun := tracking.Run{
+		itsRun := runstate.Run{
 			ID:      earlier.Of,
-			Archive: tracking.Archive{Product: run.Archive.Product, Version: decide.VersionOf(earlier)},
+			Archive: runstate.Archive{Product: run.Archive.Product, Version: decide.VersionOf(earlier)},
 		}
 		all = append(all, alarmMessage(&itsRun, earlier))
 	}
@@ -119,7 +120,7 @@ func alarmMessages(run *tracking.Run) []message {
 
 // alarmMessage returns the notification that the canary analysis a, which compares the new binary with the old one, has
 // raised an alarm in the run r.
-func alarmMessage(r *tracking.Run, a tracking.RunAnalysis) message {
+func alarmMessage(r *runstate.Run, a runstate.RunAnalysis) message {
 	m := noticeMessage(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt,
 		a.Alarm+". Next: run status for the evidence and the next steps.")
 	m.Notice.Analysis = a.Evidence
@@ -128,7 +129,7 @@ func alarmMessage(r *tracking.Run, a tracking.RunAnalysis) message {
 
 // stuckMessage returns the notification that the run r is blocked by w and needs manual intervention. title is the
 // subject of the text.
-func stuckMessage(r *tracking.Run, title string, w *tracking.Waiting) message {
+func stuckMessage(r *runstate.Run, title string, w *tracking.Waiting) message {
 	text := fmt.Sprintf("%s needs manual intervention: %s. Next: %s.", title, strings.TrimSuffix(w.Message, "."),
 		situation.ReasonOf(w.Reason).FixOn(w.Member))
 	return noticeMessage(r, "upgrade.waiting", w.Reason, stamp(w.Since), w.Since.Add(stuckAfter), text)
@@ -136,7 +137,7 @@ func stuckMessage(r *tracking.Run, title string, w *tracking.Waiting) message {
 
 // refusedMessage returns the notification that the run r did not start because its binary failed the probe. found is
 // false if checks contains no such failure. The binary's output is omitted, because it may contain secrets.
-func refusedMessage(r *tracking.Run, checks []api.Check, now time.Time) (_ message, found bool) {
+func refusedMessage(r *runstate.Run, checks []api.Check, now time.Time) (_ message, found bool) {
 	i := slices.IndexFunc(checks, func(c api.Check) bool { return c.ID == "new-program-starts" && c.Result == api.Fail })
 	if i < 0 {
 		return message{}, false
@@ -148,7 +149,7 @@ func refusedMessage(r *tracking.Run, checks []api.Check, now time.Time) (_ messa
 
 // noticeMessage returns a notification about r, with an ID that is the same on every member. since distinguishes
 // repeated events of the same kind and reason.
-func noticeMessage(r *tracking.Run, kind, reason, since string, at time.Time, text string) message {
+func noticeMessage(r *runstate.Run, kind, reason, since string, at time.Time, text string) message {
 	const maxText = 1000 // bytes
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "…"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -106,7 +107,7 @@ func (s *Notices) Deliver(ctx context.Context, n api.Notice) {
 // WatchLocal notifies the application if this member is blocked for a reason that it cannot write to the shared record,
 // and that the coordinator therefore cannot report. It polls current for that reason until ctx is done, and sends one
 // notification once the wait has lasted stuckAfter.
-func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, *tracking.Waiting)) {
+func (s *Notices) WatchLocal(ctx context.Context, current func() (runstate.Run, *tracking.Waiting)) {
 	if s.Hook == nil {
 		return
 	}

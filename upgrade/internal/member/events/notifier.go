@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -101,14 +102,14 @@ func (o observation) mustLookForRefusals() bool {
 }
 
 // Keep adds the notifications for r to the outbox, so that they outlive r. Call it before r is replaced or removed.
-func (n *Notifier) Keep(ctx context.Context, r *tracking.Run) {
+func (n *Notifier) Keep(ctx context.Context, r *runstate.Run) {
 	all, _ := messagesOf(r, time.Now())
 	n.enqueue(ctx, all...)
 }
 
 // Refused is called with the error that kept the run r from starting. It queues a notification if the new binary has
 // failed its probe.
-func (n *Notifier) Refused(ctx context.Context, r *tracking.Run, err error) {
+func (n *Notifier) Refused(ctx context.Context, r *runstate.Run, err error) {
 	if no := new(api.Refusal); errors.As(err, &no) {
 		if m, found := refusedMessage(r, no.Checks, time.Now().UTC()); found {
 			n.enqueue(ctx, m)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -128,12 +129,12 @@ func (o *outbox) write(ctx context.Context, added []message, removed []string) (
 	if !changed {
 		return stored.Pending, nil
 	}
-	if stored.Format > tracking.Format {
+	if stored.Format > runstate.Format {
 		return stored.Pending, fmt.Errorf("upgrade: the outbox has the format %d: %w", stored.Format, tracking.ErrFormat)
 	}
 
 	// Replace only the known fields, so that those of a newer library version survive.
-	fields["format"] = tracking.Format
+	fields["format"] = runstate.Format
 	fields["pending"] = stored.Pending
 	fields["seen"] = stored.Seen
 	data, err = json.Marshal(fields)
@@ -156,7 +157,7 @@ func decodeOutbox(data []byte) (stored storedOutbox, fields map[string]any) {
 	if json.Unmarshal(data, &fields) != nil || fields == nil {
 		fields = map[string]any{}
 	}
-	if err := json.Unmarshal(data, &stored); err != nil || stored.Format > tracking.Format {
+	if err := json.Unmarshal(data, &stored); err != nil || stored.Format > runstate.Format {
 		stored = storedOutbox{Format: stored.Format}
 	}
 	return stored, fields

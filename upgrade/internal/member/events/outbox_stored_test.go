@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -19,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-var endedRun = tracking.Run{ID: "B", Status: tracking.Finished, Ended: time.Unix(0, 0).UTC()}
+var endedRun = runstate.Run{ID: "B", Status: tracking.Finished, Ended: time.Unix(0, 0).UTC()}
 
 // notifierWith returns a Notifier whose outbox holds value, and a function that reads the outbox. It passes the IDs of
 // delivered results to ended.
@@ -74,7 +75,7 @@ func TestFullOutboxKeepsEnds(t *testing.T) {
 	n.Keep(t.Context(), &endedRun)
 	for i := range maxPending + 2 {
 		id := fmt.Sprint(i)
-		n.Keep(t.Context(), &tracking.Run{ID: id, Status: tracking.Working, From: strings.Repeat("<", 5000)})
+		n.Keep(t.Context(), &runstate.Run{ID: id, Status: tracking.Working, From: strings.Repeat("<", 5000)})
 		var outbox struct {
 			Pending []struct {
 				ID     string

@@ -12,8 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -126,10 +128,10 @@ func TestDeliveredResultLeavesOutbox(t *testing.T) {
 		r := receiver{err: errors.New("away")}
 		f := NewClusterWith(t, r.hooks, "m1")
 		f.MustUpgrade("1.1.0")
-		data, rev, err := f.Record.Load(f.Ctx, tracking.KeyRun)
+		data, rev, err := f.Record.Load(f.Ctx, runstate.KeyRun)
 		f.Must(err)
 		notified := fmt.Appendf(nil, `{"told":%q,`, f.Machines["m1"].Run().ID)
-		_, err = f.Record.Swap(f.Ctx, tracking.KeyRun, rev, bytes.Replace(data, []byte("{"), notified, 1))
+		_, err = f.Record.Swap(f.Ctx, runstate.KeyRun, rev, bytes.Replace(data, []byte("{"), notified, 1))
 		f.Must(err)
 		synctest.Wait()
 		r.answer(nil)
@@ -150,12 +152,12 @@ func TestNotifiesOfManualIntervention(t *testing.T) {
 		r.want(t, time.Minute, want...)
 
 		f.Sim.SetHealthy("m2", false)
-		f.Must(f.At("m1").Resume(f.Ctx, PauseOptions{}))
+		f.Must(f.At("m1").Resume(f.Ctx, api.PauseOptions{}))
 		r.want(t, time.Minute, want...) // it may only be restarting
 		want = append(want, "upgrade.waiting MemberUnhealthy")
 		r.want(t, 2*time.Minute, want...)
 
-		f.Must(f.At("m1").Pause(f.Ctx, PauseOptions{}))
+		f.Must(f.At("m1").Pause(f.Ctx, api.PauseOptions{}))
 		r.want(t, time.Minute, append(want, "upgrade.waiting Paused")...)
 	})
 }
@@ -166,7 +168,7 @@ func TestFailedProbeIsNotified(t *testing.T) {
 		f := NewClusterWith(t, r.hooks, "m1", "m2", "m3")
 		r.answer(errors.New("away"))
 		bad := PackedAs(t, "1.1.0", "#!/bin/sh\necho password=hunter2 >&2\nexit 3\n")
-		_, err := f.At("m2").Stage(f.Ctx, bytes.NewReader(bad), StageOptions{Size: -1})
+		_, err := f.At("m2").Stage(f.Ctx, bytes.NewReader(bad), api.StageOptions{Size: -1})
 		f.Must(err)
 		for _, id := range []string{"m2", "m3"} { // neither coordinates
 			if _, err := f.At(id).Start(f.Ctx, StartOptions{}); err == nil {

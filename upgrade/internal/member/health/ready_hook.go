@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
@@ -119,13 +120,13 @@ func (m *Monitor) complete(ctx context.Context, c *call) {
 
 // Waives reports whether the run r proceeds even if servers are not ready. It does if the operator has skipped that
 // check, or if r is a rollback, which may be the fix.
-func Waives(r tracking.Run) bool {
+func Waives(r runstate.Run) bool {
 	return r.Kind == tracking.KindRollback || slices.Contains(r.Overrides, precheck.ServerReady)
 }
 
 // Observe records whether the current run r, or its rolling restart, proceeds even if servers are not ready. Waived
 // returns the result.
-func (m *Monitor) Observe(r *tracking.Run) {
+func (m *Monitor) Observe(r *runstate.Run) {
 	inRestart := r.Restart.InProgress() && slices.Contains(r.Restart.Overrides, precheck.ServerReady)
 	inRun := r.Status == tracking.Working && Waives(*r)
 	m.waived.Store(inRun || inRestart)

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -25,13 +26,13 @@ func TestUnreadyIsNotUpgraded(t *testing.T) {
 		p := m.Boot()
 		defer p.End()
 		Stage(t, p, "1.1.0") // staging is harmless, and the release may be the fix
-		c, err := p.Check(t.Context(), CheckOptions{})
-		if k := CheckOf(c.Checks, "m1", "server-ready"); err != nil || c.Ready || k.Result != Fail || !k.Skippable ||
+		c, err := p.Check(t.Context(), api.CheckOptions{})
+		if k := CheckOf(c.Checks, "m1", "server-ready"); err != nil || c.Ready || k.Result != api.Fail || !k.Skippable ||
 			k.Seen != "no database" || k.Fix.Text == "" {
 			t.Errorf("check: %v, ready %v, %+v", err, c.Ready, k)
 		}
-		plan, err := p.Plan(t.Context(), CheckOptions{})
-		if k := CheckOf(plan.Problems, "m1", "server-ready"); err != nil || plan.Ready || k.Result != Fail {
+		plan, err := p.Plan(t.Context(), api.CheckOptions{})
+		if k := CheckOf(plan.Problems, "m1", "server-ready"); err != nil || plan.Ready || k.Result != api.Fail {
 			t.Errorf("plan: %v, ready %v, %+v", err, plan.Ready, k)
 		}
 		_, err = p.Start(t.Context(), StartOptions{})
@@ -39,7 +40,7 @@ func TestUnreadyIsNotUpgraded(t *testing.T) {
 			!strings.Contains(no.Message, "no database") {
 			t.Errorf("%+v", no)
 		}
-		if c, err := p.Check(t.Context(), CheckOptions{Skip: []string{"server-ready"}}); err != nil || !c.Ready {
+		if c, err := p.Check(t.Context(), api.CheckOptions{Skip: []string{"server-ready"}}); err != nil || !c.Ready {
 			t.Errorf("check without it: %v, %+v", err, c)
 		}
 	})
@@ -112,11 +113,11 @@ func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 		if now := f.Machines["m1"].Run().Rev; now != before {
 			t.Error("something was written")
 		}
-		c, err := f.At("m1").Check(t.Context(), CheckOptions{})
-		if k := CheckOf(c.Checks, "m3", "server-ready"); err != nil || c.Ready || k.Result != Fail {
+		c, err := f.At("m1").Check(t.Context(), api.CheckOptions{})
+		if k := CheckOf(c.Checks, "m3", "server-ready"); err != nil || c.Ready || k.Result != api.Fail {
 			t.Errorf("check: %v, ready %v, %+v", err, c.Ready, k)
 		}
-		if k := CheckOf(c.Checks, "m2", "server-ready"); k.Result != Pass {
+		if k := CheckOf(c.Checks, "m2", "server-ready"); k.Result != api.Pass {
 			t.Errorf("m2: %+v", k)
 		}
 		if _, err := f.At("m2").Start(t.Context(), StartOptions{Skip: []string{"server-ready"}}); err != nil {
@@ -196,7 +197,7 @@ func TestReadyOneAtATime(t *testing.T) {
 					if err != nil || !r.Ready && !r.ReadyTimedOut {
 						t.Errorf("%+v, %v", r, err)
 					}
-					if _, err := q.Check(t.Context(), CheckOptions{}); err != nil {
+					if _, err := q.Check(t.Context(), api.CheckOptions{}); err != nil {
 						t.Error(err)
 					}
 				}

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 const (
@@ -124,7 +125,7 @@ func (o *Others) readinessChecksOf(ctx context.Context, m cluster.Member, skip [
 
 // awaitReadiness returns the report of m. It repeats the request while the report shows that the member's Ready hook
 // has not returned yet.
-func (o *Others) awaitReadiness(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
+func (o *Others) awaitReadiness(ctx context.Context, m cluster.Member) (peerapi.Report, error) {
 	for {
 		ask, cancel := context.WithTimeout(ctx, time.Second)
 		report, err := o.client.Report(ask, m)
@@ -138,7 +139,7 @@ func (o *Others) awaitReadiness(ctx context.Context, m cluster.Member) (api.Peer
 }
 
 // NotReady returns why the member of r is not ready; nil if it is.
-func NotReady(r api.PeerReport) error {
+func NotReady(r peerapi.Report) error {
 	if r.Ready {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -42,28 +43,28 @@ func TestCheckAsksEveryMember(t *testing.T) {
 				c.Restart.Check = func(context.Context, string) error { return errors.New("no way to restart here") }
 			}
 		}, "m1", "m2", "m3")
-		opt := upgrade.CheckOptions{Head: headOf(t, c.Release("1.1.0", 1000).Bytes)}
+		opt := api.CheckOptions{Head: headOf(t, c.Release("1.1.0", 1000).Bytes)}
 		for id, m := range c.Members {
 			r, err := m.Check(t.Context(), opt)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if k := CheckOf(r.Checks, "m3", "restart-method"); r.Ready || k.Result != upgrade.Fail ||
+			if k := CheckOf(r.Checks, "m3", "restart-method"); r.Ready || k.Result != api.Fail ||
 				!strings.Contains(k.Seen, "no way to restart here") {
 				t.Errorf("%s says of m3: %+v, ready %v", id, k, r.Ready)
 			}
-			if k := CheckOf(r.Checks, "m2", "archive-signature"); k.Result != upgrade.Fail || k.Fix.Where != "m2" {
+			if k := CheckOf(r.Checks, "m2", "archive-signature"); k.Result != api.Fail || k.Fix.Where != "m2" {
 				t.Errorf("%s says of m2: %+v", id, k)
 			}
-			if k := CheckOf(r.Checks, "m1", "binary-path"); k.Result != upgrade.Pass {
+			if k := CheckOf(r.Checks, "m1", "binary-path"); k.Result != api.Pass {
 				t.Errorf("%s says of m1: %+v", id, k)
 			}
-			if k := CheckOf(r.Checks, "", "members-own"); k.Result != upgrade.Pass {
+			if k := CheckOf(r.Checks, "", "members-own"); k.Result != api.Pass {
 				t.Errorf("%s: %+v", id, k)
 			}
 		}
-		r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{Skip: []string{"restart-method"}})
-		if k := CheckOf(r.Checks, "m3", "restart-method"); err != nil || k.Result != upgrade.Skipped || !r.Ready {
+		r, err := c.Members["m1"].Check(t.Context(), api.CheckOptions{Skip: []string{"restart-method"}})
+		if k := CheckOf(r.Checks, "m3", "restart-method"); err != nil || k.Result != api.Skipped || !r.Ready {
 			t.Errorf("without an archive, and that skipped: %+v, %v, %v", k, r.Ready, err)
 		}
 	})
@@ -89,19 +90,19 @@ func TestCheckNamesAMemberWithoutResults(t *testing.T) {
 		}, "m1", "m2", "m3")
 		m1 := c.Members["m1"]
 		m1.Wire.Set(nil, withoutCheckRoute(c.Members["m3"].Srv.URL))
-		r, err := m1.Check(t.Context(), upgrade.CheckOptions{})
+		r, err := m1.Check(t.Context(), api.CheckOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		k := CheckOf(r.Checks, "", "members-own")
-		if k.Result != upgrade.NotRun || !strings.HasPrefix(k.Title, "m3 runs its checks") ||
+		if k.Result != api.NotRun || !strings.HasPrefix(k.Title, "m3 runs its checks") ||
 			!strings.HasPrefix(k.Seen, "m3 has not reported its check results") {
 			t.Errorf("%+v", k)
 		}
-		if CheckOf(r.Checks, "m2", "binary-path").Result != upgrade.Pass || CheckOf(r.Checks, "m3", "binary-path").ID != "" {
+		if CheckOf(r.Checks, "m2", "binary-path").Result != api.Pass || CheckOf(r.Checks, "m3", "binary-path").ID != "" {
 			t.Error("not as asked")
 		}
-		if k := CheckOf(r.Checks, "m3", "server-ready"); k.Result != upgrade.Fail || r.Ready {
+		if k := CheckOf(r.Checks, "m3", "server-ready"); k.Result != api.Fail || r.Ready {
 			t.Errorf("whether it is ready it says all the same: %+v", k)
 		}
 	})
@@ -117,8 +118,8 @@ func TestChecksOfAllAtOnce(t *testing.T) {
 		for id, m := range c.Members {
 			for _, outage := range []bool{false, true} {
 				all.Go(func() {
-					r, err := m.Check(ctx, upgrade.CheckOptions{AllowOutage: outage})
-					if err != nil || CheckOf(r.Checks, "", "members-own").Result != upgrade.Pass {
+					r, err := m.Check(ctx, api.CheckOptions{AllowOutage: outage})
+					if err != nil || CheckOf(r.Checks, "", "members-own").Result != api.Pass {
 						t.Errorf("%s: %+v, %v", id, CheckOf(r.Checks, "", "members-own"), err)
 					}
 				})
@@ -134,9 +135,9 @@ func TestCheckExplainsUnreachableMember(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")
 		c.Members["m3"].Srv.Close()
 		c.Sim.SetHealthy("m3", false)
-		r, err := c.Members["m1"].Check(t.Context(), upgrade.CheckOptions{})
+		r, err := c.Members["m1"].Check(t.Context(), api.CheckOptions{})
 		want := "m3: nothing listens at " + strings.TrimPrefix(c.Members["m3"].Srv.URL, "http://")
-		if k := CheckOf(r.Checks, "", "members-healthy"); err != nil || k.Result != upgrade.Fail || k.Seen != want ||
+		if k := CheckOf(r.Checks, "", "members-healthy"); err != nil || k.Result != api.Fail || k.Seen != want ||
 			!strings.HasSuffix(k.Fix.Text, " permanently removed, continue without it: --forget m3") {
 			t.Errorf("%+v, %v\nwant %s", k, err, want)
 		}
@@ -151,13 +152,13 @@ func TestCheckProbesTheNewBinary(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, probe := range []bool{false, true} {
-			r, err := c.Members["m2"].Check(t.Context(), upgrade.CheckOptions{Probe: probe})
+			r, err := c.Members["m2"].Check(t.Context(), api.CheckOptions{Probe: probe})
 			if err != nil || r.Ready == probe {
 				t.Errorf("probe %v: ready %v, %v", probe, r.Ready, err)
 			}
-			want := upgrade.NotRun
+			want := api.NotRun
 			if probe {
-				want = upgrade.Fail
+				want = api.Fail
 			}
 			for id := range c.Members {
 				if k := CheckOf(r.Checks, id, "new-program-starts"); k.Result != want {

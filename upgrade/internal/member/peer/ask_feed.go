@@ -12,11 +12,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // Feed fetches the member m's copy of the signed list of releases, without verifying it. With fresh, m first polls the
 // feed's source.
-func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.SignedFeed, err error) {
+func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f peerapi.SignedFeed, err error) {
 	method := http.MethodGet
 	if fresh {
 		method = http.MethodPost

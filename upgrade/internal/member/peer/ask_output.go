@@ -5,14 +5,15 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // Outputs returns, by member ID, the last output of the binaries that failed on the given members in the run of v.
 // known holds the reports that were already fetched. The other healthy members are asked, and get a second to respond.
-func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Member, known map[string]api.PeerReport) map[string][]string {
+func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Member,
+	known map[string]peerapi.Report) map[string][]string {
 	found := map[string][]string{}
 	take := func(id, ofRun string, lines []string) {
 		if ofRun == v.Run.ID { // ignore the output from an earlier run

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/replica"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -45,7 +46,7 @@ type Question struct {
 type Reply struct {
 	Boot     string            `json:"boot"`
 	Version  string            `json:"version"`
-	Standing tracking.Standing `json:"standing,omitzero"`
+	Standing runstate.Standing `json:"standing,omitzero"`
 
 	Rejections *replica.Rejections `json:"rejections,omitempty"` // nil if its state machine is not observed
 	Results    *replica.Results    `json:"results,omitempty"`

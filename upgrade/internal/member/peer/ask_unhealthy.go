@@ -10,8 +10,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // ProbeUnhealthy directly queries the members that the cluster considers unhealthy, because it may not have noticed
@@ -21,8 +21,8 @@ import (
 // The result is for status messages, and for deciding whether a run may start. The gates of a run use only the
 // cluster's view.
 func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View,
-	ownReport func(context.Context) (api.PeerReport, error),
-	countsAsHealthy func(api.PeerReport) bool) (notAccepted []string) {
+	ownReport func(context.Context) (peerapi.Report, error),
+	countsAsHealthy func(peerapi.Report) bool) (notAccepted []string) {
 	if !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return !m.Healthy }) {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View,
 
 // noteTrialInView marks the member that gave answer as on trial in v. A member that is cut off from the cluster cannot
 // write that to the record.
-func noteTrialInView(v *decide.View, answer api.PeerReport) {
+func noteTrialInView(v *decide.View, answer peerapi.Report) {
 	report := v.Reports[answer.Member]
 	report.Boot = answer.Boot
 	report.OnTrial = answer.Boot
@@ -64,7 +64,7 @@ func noteTrialInView(v *decide.View, answer api.PeerReport) {
 }
 
 // noteBinariesInView updates a member's report in v with the binaries that its answer names.
-func noteBinariesInView(v *decide.View, answer api.PeerReport) {
+func noteBinariesInView(v *decide.View, answer peerapi.Report) {
 	report := v.Reports[answer.Member]
 	report.Version = answer.Version
 	report.Program = answer.Program
@@ -76,8 +76,8 @@ func noteBinariesInView(v *decide.View, answer api.PeerReport) {
 // askUnhealthy fetches the reports of the unhealthy members of v concurrently. The result is in the order of v.Members,
 // with a zero report for each member that was not asked or has not answered. askSelf returns this member's report.
 func (o *Others) askUnhealthy(ctx context.Context, v *decide.View,
-	askSelf func(context.Context) (api.PeerReport, error)) []api.PeerReport {
-	reports := make([]api.PeerReport, len(v.Members))
+	askSelf func(context.Context) (peerapi.Report, error)) []peerapi.Report {
+	reports := make([]peerapi.Report, len(v.Members))
 	var all sync.WaitGroup
 	for i, m := range v.Members {
 		if m.Healthy || restarting(v.Run.Turn(string(m.ID))) { // a request to a restarting member could block
@@ -89,7 +89,7 @@ func (o *Others) askUnhealthy(ctx context.Context, v *decide.View,
 			if !o.HasClient() {
 				continue
 			}
-			ask = func(ctx context.Context) (api.PeerReport, error) { return o.client.Report(ctx, m) }
+			ask = func(ctx context.Context) (peerapi.Report, error) { return o.client.Report(ctx, m) }
 		}
 		all.Go(func() {
 			if report, err := ask(ctx); err == nil {
@@ -108,11 +108,11 @@ func restarting(t *tracking.Turn) bool {
 }
 
 // IsReady reports whether the member is ready to serve. It is a predicate for ProbeUnhealthy.
-func IsReady(r api.PeerReport) bool { return r.Ready }
+func IsReady(r peerapi.Report) bool { return r.Ready }
 
 // IsNotReady reports whether the member is not ready. It is the predicate for ProbeUnhealthy in the checks before a
 // run, where readiness has a separate check that may be skipped.
-func IsNotReady(r api.PeerReport) bool { return !r.Ready }
+func IsNotReady(r peerapi.Report) bool { return !r.Ready }
 
 // UnseenFor is how long the cluster may take to notice that a member has recovered. Raft retries after at most ten
 // seconds.

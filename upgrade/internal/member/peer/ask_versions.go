@@ -8,15 +8,16 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // Versions asks the healthy members which binaries they run, updates v, and returns their answers by ID. It returns nil
 // if members cannot be queried.
-func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.PeerReport {
+func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]peerapi.Report {
 	if !o.HasClient() && !o.Relayed() {
 		return nil
 	}
@@ -27,7 +28,7 @@ func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.Pe
 	// writes reports then, and a binary may have been replaced manually.
 	ask := membersWithUnknownVersion(v)
 
-	answers := map[string]api.PeerReport{}
+	answers := map[string]peerapi.Report{}
 	for _, got := range o.reports(ctx, ask) {
 		if got.err != nil {
 			o.log.Debug("cannot query the version of a member", "member", got.member.ID, "error", got.err)
@@ -62,7 +63,7 @@ func (o *Others) Libraries(ctx context.Context, v *decide.View, ids []string) {
 
 // noteLibraries stores in v the library versions of the members that have given answers. It replaces the map, which
 // other views may share.
-func noteLibraries(v *decide.View, answers []api.PeerReport) {
+func noteLibraries(v *decide.View, answers []peerapi.Report) {
 	libraries := map[string]string{}
 	maps.Copy(libraries, v.Libraries)
 	for i := range answers {
@@ -84,7 +85,7 @@ func membersWithUnknownVersion(v *decide.View) []cluster.Member {
 }
 
 // updatedReport returns report, which is from the record, with the facts that its member has just given in answer.
-func updatedReport(report tracking.Report, answer *api.PeerReport) tracking.Report {
+func updatedReport(report runstate.Report, answer *peerapi.Report) runstate.Report {
 	if report.Boot != answer.Boot {
 		report.Keeps = nil // an earlier process reported that, perhaps on a machine that was replaced
 	}
@@ -107,7 +108,7 @@ func updatedReport(report tracking.Report, answer *api.PeerReport) tracking.Repo
 
 // Unready returns the IDs of the healthy members whose Ready hook fails. A hook that is merely slow does not count.
 // answers holds the other members' reports, as returned by Versions, and own checks this member.
-func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
+func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]peerapi.Report,
 	own *health.Monitor) (ids []string) {
 	pausedBetweenTurns := decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0
 	if v.Run.Status == tracking.Staged || pausedBetweenTurns { // the run is idle
@@ -129,7 +130,7 @@ func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]
 
 // askEveryHealthyMember returns the answers of all healthy members, by ID. It hides the run from Versions, which may
 // otherwise omit the members that have a report in the record.
-func (o *Others) askEveryHealthyMember(ctx context.Context, v decide.View) map[string]api.PeerReport {
+func (o *Others) askEveryHealthyMember(ctx context.Context, v decide.View) map[string]peerapi.Report {
 	v.Run.Status = tracking.None
 	v.Reports = maps.Clone(v.Reports)
 	return o.Versions(ctx, &v)

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -103,11 +104,11 @@ func (p *archiveReader) holders() ([]cluster.Member, error) {
 		if string(m.ID) == p.Self {
 			continue
 		}
-		data, _, err := p.Record.Load(p.ctx, tracking.MemberKey(string(m.ID)))
+		data, _, err := p.Record.Load(p.ctx, runstate.MemberKey(string(m.ID)))
 		if err != nil {
 			return nil, err
 		}
-		report, err := tracking.DecodeReport(data)
+		report, err := runstate.DecodeReport(data)
 		if err != nil {
 			return nil, err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // DefaultPath is the URL path under which members serve each other's requests.
@@ -50,7 +51,7 @@ func NewClient(client *http.Client, path string) Client {
 
 // Report fetches the status report of the member m. It remembers any failure, so that the status can explain why m is
 // unreachable.
-func (p Client) Report(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
+func (p Client) Report(ctx context.Context, m cluster.Member) (peerapi.Report, error) {
 	r, err := p.report(ctx, m)
 	if !errors.Is(err, context.Canceled) {
 		p.failures.set(m.ID, err)
@@ -59,8 +60,8 @@ func (p Client) Report(ctx context.Context, m cluster.Member) (api.PeerReport, e
 }
 
 // report fetches the report of m, and verifies that the answer came from that member.
-func (p Client) report(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
-	var r api.PeerReport
+func (p Client) report(ctx context.Context, m cluster.Member) (peerapi.Report, error) {
+	var r peerapi.Report
 	resp, err := p.do(ctx, http.MethodGet, m, "report", nil, nil)
 	if err != nil {
 		return r, err

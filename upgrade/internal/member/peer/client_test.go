@@ -11,8 +11,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
@@ -80,7 +80,7 @@ func TestStalledDownload(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, fail := context.WithCancelCause(t.Context())
 			defer fail(nil)
-			run := tracking.Run{Archive: tracking.Archive{Size: c.from.size}}
+			run := runstate.Run{Archive: runstate.Archive{Size: c.from.size}}
 			run.Add(time.Now(), "m2", "archive.verified", "")
 			began := time.Now()
 			err := peer.Fetcher{

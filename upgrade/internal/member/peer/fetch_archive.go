@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -53,7 +54,7 @@ type Fetcher struct {
 type archiveReader struct {
 	Fetcher
 	ctx  context.Context
-	run  tracking.Run
+	run  runstate.Run
 	note func(reason, text string)
 
 	off          int64
@@ -211,7 +212,7 @@ func (p *archiveReader) jitter(d time.Duration) time.Duration {
 
 // Fetch downloads the archive of run into the store, and retries until it succeeds. It calls note with the cause of
 // each delay. It returns an error only when ctx is done.
-func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason, text string)) error {
+func (f Fetcher) Fetch(ctx context.Context, run *runstate.Run, note func(reason, text string)) error {
 	reader := f.newArchiveReader(ctx, run, note)
 	defer reader.closeBody()
 
@@ -253,7 +254,7 @@ func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason,
 
 // newArchiveReader returns a reader for the archive of run, which calls note with the cause of each delay. Its random
 // seed is deterministic, so that simulations can be repeated.
-func (f Fetcher) newArchiveReader(ctx context.Context, run *tracking.Run,
+func (f Fetcher) newArchiveReader(ctx context.Context, run *runstate.Run,
 	note func(reason, text string)) *archiveReader {
 	seed := rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano()))
 	return &archiveReader{

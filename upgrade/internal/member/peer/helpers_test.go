@@ -6,7 +6,7 @@ import (
 	"net/http/httptest"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -25,10 +25,10 @@ func askingM2(h http.HandlerFunc) *peer.Others {
 	return peer.NewOthers("m1", peer.NewClient(client, ""), nil, slog.New(slog.DiscardHandler))
 }
 
-func pair(m2 tracking.Report) decide.View {
+func pair(m2 runstate.Report) decide.View {
 	return decide.View{
 		Self:    "m1",
 		Members: []cluster.Member{{ID: "m1", Healthy: true}, {ID: "m2", Addr: "http://m2", Healthy: true}},
-		Reports: map[string]tracking.Report{"m2": m2},
+		Reports: map[string]runstate.Report{"m2": m2},
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/features"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
@@ -25,7 +25,7 @@ func TestAnswerReplacesTheLibraryVersion(t *testing.T) {
 		{name: "it is cut off in its trial", healthy: false, fields: oldest + `,"on_trial":true`, want: "0.7.0"},
 	}
 	for _, test := range tests {
-		v := pair(tracking.Report{Boot: "b", Features: []string{features.Label}, FeaturesOf: "b"})
+		v := pair(runstate.Report{Boot: "b", Features: []string{features.Label}, FeaturesOf: "b"})
 		v.Members[1].Healthy = test.healthy
 		others := askingM2(func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, `{"member":"m2","boot":"c",`+test.fields+`}`)
@@ -47,18 +47,18 @@ func TestLibraryVersionOfAMemberThatWasNotAsked(t *testing.T) {
 	current := []string{features.Label}
 	tests := []struct {
 		name   string
-		report tracking.Report
+		report runstate.Report
 		want   string
 	}{
 		{name: "no report", want: ""},
 		{
 			name:   "its own list",
-			report: tracking.Report{Boot: "b", Features: current, FeaturesOf: "b"},
+			report: runstate.Report{Boot: "b", Features: current, FeaturesOf: "b"},
 			want:   features.LibraryVersion,
 		},
 		{
 			name:   "a list that an older binary has preserved",
-			report: tracking.Report{Boot: "c", Features: current, FeaturesOf: "b"},
+			report: runstate.Report{Boot: "c", Features: current, FeaturesOf: "b"},
 			want:   "",
 		},
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // askTimeout limits the time for fetching the reports of all other members.
@@ -55,7 +55,7 @@ func (o *Others) each(members []cluster.Member, ask func(i int, m cluster.Member
 // An answer is the report of a member, or why there is none.
 type answer struct {
 	member cluster.Member
-	report api.PeerReport
+	report peerapi.Report
 	err    error
 }
 
@@ -97,10 +97,10 @@ func (o *Others) VoterAddrs(members []cluster.Member) (addrs []string) {
 }
 
 // Ask returns the reports of those other members that answer within a second, by ID.
-func (o *Others) Ask(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
+func (o *Others) Ask(ctx context.Context, members []cluster.Member) map[string]peerapi.Report {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	answers := map[string]api.PeerReport{}
+	answers := map[string]peerapi.Report{}
 	for _, a := range o.reports(ctx, members) {
 		if a.err == nil {
 			answers[a.report.Member] = a.report

@@ -7,12 +7,13 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // A Relay carries requests between members that cannot connect to each other; see package fleet. Each method addresses
 // all the given members at once, and omits those that do not answer from its result.
 type Relay interface {
-	Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport
+	Reports(ctx context.Context, members []cluster.Member) map[string]peerapi.Report
 	Check(ctx context.Context, members []cluster.Member, opt api.CheckOptions) map[string]Answer
 	CheckRestart(ctx context.Context, members []cluster.Member, want *tracking.Restart) map[string]Answer
 	EndBake(ctx context.Context, members []cluster.Member) map[string]Answer

@@ -12,9 +12,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // RequireAnswer returns a refusal unless every other member of v responds, supports the format of the record, has a
@@ -47,7 +48,7 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 			if readable := o.client.LastFailure(a.member); readable != "" {
 				cause = errors.New(readable)
 			}
-		case !slices.Contains(a.report.Reads, tracking.Format):
+		case !slices.Contains(a.report.Reads, runstate.Format):
 			tooOld = append(tooOld, id)
 		}
 	}
@@ -72,7 +73,7 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 		return &api.Refusal{
 			Kind: api.NotReady, Reason: reasons.RecordFormat, Member: tooOld[0], Err: cause,
 			Message: fmt.Sprintf("%s does not read records of format %d, which are written here",
-				strings.Join(tooOld, " "), tracking.Format),
+				strings.Join(tooOld, " "), runstate.Format),
 			Remedy: "upgrade it to this release manually first: the first release that " +
 				"supports upgrades, or a new record format, must be rolled out manually",
 		}
@@ -88,7 +89,7 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 
 // RequireReports returns the reports of the other members, for a rolling restart. It returns a refusal if a member does
 // not answer.
-func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []api.PeerReport, err error) {
+func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []peerapi.Report, err error) {
 	// Only a cluster of several members needs a client. A fleet uses its shared database instead.
 	if !v.Standalone() && !v.Fleet && !o.HasClient() {
 		return nil, noClient()
@@ -102,7 +103,7 @@ func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []
 		case a.err == nil:
 			reports = append(reports, a.report)
 		case refusedAs(a.err, api.NotFound): // the member lacks the library, so its report lists no features
-			reports = append(reports, api.PeerReport{Member: id, Version: "an unknown version"})
+			reports = append(reports, peerapi.Report{Member: id, Version: "an unknown version"})
 		case a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
 			// The member is still in the cluster, and only its certificate has expired. Do not refuse the restart,
 			// which may load a renewed one.

@@ -9,9 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // Before an upload is read, every member must respond and support the record's format. Otherwise the refusal names the
@@ -28,7 +31,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 			"RecordFormat", "m2", "m2 does not read"},
 		"of an older format": {func(c *Crowd) {
 			c.Members["m1"].Wire.Set(nil, func(r *http.Request, resp *http.Response) {
-				var p upgrade.PeerReport
+				var p peerapi.Report
 				json.NewDecoder(resp.Body).Decode(&p)
 				p.Reads = []int{0}
 				b, _ := json.Marshal(p)
@@ -45,7 +48,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 		InBubble(t, name, func(t *testing.T) {
 			c := NewCrowd(t, "m1", "m2", "m3")
 			x.fault(c)
-			_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 100})
+			_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, api.StageOptions{Size: 100})
 			no := WantRefusal(t, err, upgrade.NotReady, x.reason)
 			if no.Member != x.member || !strings.Contains(no.Message, x.text) {
 				t.Errorf("names %s: %s", no.Member, no.Message)
@@ -53,7 +56,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 			if r := c.Run(); r.Status != tracking.None || r.Rev != 0 {
 				t.Errorf("put on record: %+v", r)
 			}
-			if data, _, _ := c.Record.Load(t.Context(), tracking.KeyMember+"m1"); data != nil {
+			if data, _, _ := c.Record.Load(t.Context(), runstate.KeyMember+"m1"); data != nil {
 				t.Errorf("reported: %s", data)
 			}
 		})
@@ -62,7 +65,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 
 func TestNoPeerClient(t *testing.T) {
 	c := CrowdWith(t, func(id string, c *upgrade.Config) { c.PeerClient = nil }, "m1", "m2")
-	_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 100})
+	_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, api.StageOptions{Size: 100})
 	WantRefusal(t, err, upgrade.NotReady, "NoPeerClient")
 
 	standalone := CrowdWith(t, func(id string, c *upgrade.Config) { c.PeerClient = nil }, "m1")

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -59,23 +60,23 @@ func TestRecoveredMemberIsNotReportedDown(t *testing.T) {
 			if err != nil || !s.Members[2].Healthy || s.Members[2].Version != "1.0.0" {
 				t.Errorf("%s says of m3: %+v, %v", id, s.Members[2], err)
 			}
-			c, err := f.At(id).Check(t.Context(), CheckOptions{})
-			if k := CheckOf(c.Checks, "", "members-healthy"); err != nil || k.Result != Fail ||
+			c, err := f.At(id).Check(t.Context(), api.CheckOptions{})
+			if k := CheckOf(c.Checks, "", "members-healthy"); err != nil || k.Result != api.Fail ||
 				!strings.Contains(k.Seen, "m3 answers, but") {
 				t.Errorf("check at %s: %+v, %v", id, k, err)
 			}
 		}
-		_, err := f.At("m2").Retry(t.Context(), RetryOptions{Skip: []string{"failed-before"}})
+		_, err := f.At("m2").Retry(t.Context(), api.RetryOptions{Skip: []string{"failed-before"}})
 		if no := WantRefusal(t, err, NotReady, "MemberUnhealthy"); !strings.Contains(no.Message, "m3 answers, but") {
 			t.Errorf("%+v", no)
 		}
 		// A start now waits until the cluster notices m3.
 		time.AfterFunc(8*time.Second, func() { unheard.Store(false) })
-		if _, err := f.At("m2").Retry(t.Context(), RetryOptions{Skip: []string{"failed-before"}}); err != nil {
+		if _, err := f.At("m2").Retry(t.Context(), api.RetryOptions{Skip: []string{"failed-before"}}); err != nil {
 			t.Errorf("it is refused: %v", err)
 		}
 		// A member that does not respond is reported as down.
-		if err := f.At("m2").Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := f.At("m2").Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Error(err)
 		}
 		f.AwaitRemoved()
@@ -121,8 +122,8 @@ func TestRestartedMemberWithoutContact(t *testing.T) {
 				t.Errorf("m3 says that %s does not answer: %+v", m.ID, m)
 			}
 		}
-		c, err := f.At("m3").Check(t.Context(), CheckOptions{})
-		if k := CheckOf(c.Checks, "", "members-healthy"); err != nil || k.Result != Fail ||
+		c, err := f.At("m3").Check(t.Context(), api.CheckOptions{})
+		if k := CheckOf(c.Checks, "", "members-healthy"); err != nil || k.Result != api.Fail ||
 			!strings.Contains(k.Seen, "m1 m2 m3 answer, but") {
 			t.Errorf("%+v, %v", k, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -133,9 +134,9 @@ func (c *Reader) hasRelevantChange() bool {
 	if c.allStale || c.leads {
 		return true
 	}
-	own := tracking.MemberKey(c.record.c.Self)
+	own := runstate.MemberKey(c.record.c.Self)
 	for k := range c.stale {
-		if !strings.HasPrefix(k, tracking.KeyMember) || k == own {
+		if !strings.HasPrefix(k, runstate.KeyMember) || k == own {
 			return true
 		}
 	}
@@ -186,10 +187,10 @@ func (c *Reader) idle(ctx context.Context) {
 // staysIdle reads a summary of the run, and reports whether the same run is still in progress and does not mention this
 // member. If so, the member has nothing to do, and need not read the whole record.
 func (c *Reader) staysIdle(ctx context.Context) bool {
-	data, _, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
+	data, _, err := c.record.c.Store.Load(ctx, runstate.KeyRun)
 	if err != nil {
 		return false
 	}
-	g, err := tracking.DecodeGist(data)
+	g, err := runstate.DecodeGist(data)
 	return err == nil && g.ID == c.run.ID && g.Status == tracking.Working && !g.Names(c.record.c.Self)
 }

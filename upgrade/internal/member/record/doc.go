@@ -28,7 +28,7 @@
 //     polling.
 //   - A member reads only the values that Wait reports as changed. It reads the plan and other members' reports only
 //     while it is the leader.
-//   - An idle member of a large cluster decodes only a tracking.Gist, to see whether the run concerns it.
+//   - An idle member of a large cluster decodes only a runstate.Gist, to see whether the run concerns it.
 //   - A store may block instead of failing. While a binary is on trial, each read or write by the loop is therefore
 //     limited to ten seconds.
 //   - During a run, the health of a member that the operator has excluded is checked only every ten seconds

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // A Fleet holds the additional settings of a Record in a fleet. Both functions are required.
 type Fleet struct {
 	MinAvailable func(members int) int
-	Swapped      func(old, next tracking.Run) // called after each write of the run by this process
+	Swapped      func(old, next runstate.Run) // called after each write of the run by this process
 	Seen         uint64                       // a revision of the run that an earlier process has read
 	SeenMark     string                       // the random mark of that revision; "" if it is not known
 }
@@ -35,7 +35,7 @@ type mark struct {
 
 // LastMark returns the random string that identifies the latest write of r, or "" if r has none. A member remembers it
 // to detect if the fleet's database later loses that write.
-func LastMark(r *tracking.Run) string {
+func LastMark(r *runstate.Run) string {
 	if trail := r.Fleet.Trail; len(trail) > 0 {
 		return trail[len(trail)-1]
 	}
@@ -44,7 +44,7 @@ func LastMark(r *tracking.Run) string {
 
 // isAncestorOf reports whether r descends from the write m. If it does not, the database has lost that write. A write
 // that is too old for the trail of r counts as an ancestor.
-func (m mark) isAncestorOf(r tracking.Run) bool {
+func (m mark) isAncestorOf(r runstate.Run) bool {
 	if r.Rev < m.rev {
 		return false
 	}
@@ -67,7 +67,7 @@ func (r *Record) lastSeen() mark {
 
 // markSeen records run as the latest revision that this process has seen, unless it has seen a later one. A later read
 // that lacks this revision shows that the database has lost writes.
-func (r *Record) markSeen(run tracking.Run) {
+func (r *Record) markSeen(run runstate.Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if run.Rev > r.seen.rev {
@@ -77,7 +77,7 @@ func (r *Record) markSeen(run tracking.Run) {
 
 // extendTrail appends a random mark to next, which is about to replace v.Run, so that members can detect if the
 // database loses this write. If v shows that commits were already lost, it also halts the fleet's upgrades.
-func extendTrail(v *decide.View, next *tracking.Run) {
+func extendTrail(v *decide.View, next *runstate.Run) {
 	trail := v.Run.Fleet.Trail
 	if v.Rewound {
 		if next.Fleet.Halted == "" {
@@ -141,10 +141,10 @@ func (c *Reader) refresh(ctx context.Context) error {
 }
 
 // Report reads the report of one member.
-func (r *Record) Report(ctx context.Context, id string) (tracking.Report, error) {
-	data, _, err := r.c.Store.Load(ctx, tracking.MemberKey(id))
+func (r *Record) Report(ctx context.Context, id string) (runstate.Report, error) {
+	data, _, err := r.c.Store.Load(ctx, runstate.MemberKey(id))
 	if err != nil {
-		return tracking.Report{}, err
+		return runstate.Report{}, err
 	}
-	return tracking.DecodeReport(data)
+	return runstate.DecodeReport(data)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -14,7 +15,7 @@ import (
 // FreezePlan writes the plan of v.Run, which fixes its rules and the current list of members. It does nothing if the
 // run already has a plan, or has been replaced.
 func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
-	newPlan := tracking.Plan{
+	newPlan := runstate.Plan{
 		Run:       v.Run.ID,
 		ID:        v.Run.Plan,
 		Rules:     v.Run.Rules,
@@ -22,7 +23,7 @@ func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 		Members:   v.PlanMembers(),
 	}
 
-	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
+	data, rev, err := r.c.Store.Load(ctx, runstate.KeyPlan)
 	if err != nil {
 		return fmt.Errorf("upgrade: read the plan: %w", err)
 	}
@@ -33,7 +34,7 @@ func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 	if err != nil {
 		return err
 	}
-	storedPlan, err := tracking.DecodePlan(data)
+	storedPlan, err := runstate.DecodePlan(data)
 	if err != nil {
 		return err
 	}
@@ -45,7 +46,7 @@ func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 	if err != nil {
 		return err
 	}
-	if _, err := r.c.Store.Swap(ctx, tracking.KeyPlan, rev, data); err != nil {
+	if _, err := r.c.Store.Swap(ctx, runstate.KeyPlan, rev, data); err != nil {
 		return fmt.Errorf("upgrade: write the plan: %w", err)
 	}
 	return nil
@@ -55,11 +56,11 @@ func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 // is called from the edit function of an Update, so it returns ErrRetry on a conflict. Any other error is an
 // *api.Refusal.
 func (r *Record) ExcludeInPlan(ctx context.Context, run string, ids []string, allowOutage bool) error {
-	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
+	data, rev, err := r.c.Store.Load(ctx, runstate.KeyPlan)
 	if err != nil {
 		return Unavailable(err)
 	}
-	p, err := tracking.DecodePlan(data)
+	p, err := runstate.DecodePlan(data)
 	if err != nil {
 		return Unavailable(err)
 	}
@@ -75,7 +76,7 @@ func (r *Record) ExcludeInPlan(ctx context.Context, run string, ids []string, al
 		return Unavailable(err)
 	}
 
-	_, err = r.c.Store.Swap(ctx, tracking.KeyPlan, rev, data)
+	_, err = r.c.Store.Swap(ctx, runstate.KeyPlan, rev, data)
 	switch {
 	case errors.Is(err, tracking.ErrConflict):
 		return ErrRetry

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -32,7 +33,7 @@ func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
 
 // AddToHistory adds the result of run to the history, or updates its entry. It does nothing until run has ended. No
 // upgrade waits for the history: a failure is logged, and the next call tries again.
-func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
+func (r *Record) AddToHistory(ctx context.Context, run *runstate.Run) {
 	e, ended := run.Ending()
 
 	key := fmt.Sprint(run.ID, " ", e.Result, " ", cutLines(e)) // identifies this result
@@ -41,7 +42,7 @@ func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
 		return
 	}
 
-	err := r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) { return merge(h, e) })
+	err := r.editHistory(ctx, func(h runstate.History) (runstate.History, bool) { return merge(h, e) })
 	if err != nil && ctx.Err() == nil {
 		r.c.Log.Warn("cannot add a run to the history", "run", run.ID, "error", err)
 	}
@@ -69,7 +70,7 @@ func (r *Record) markResultHandled(key string) {
 
 // merge returns h with the result e added. If h already has an entry for that run, merge fills in its missing notes and
 // aborted work.
-func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed bool) {
+func merge(h runstate.History, e tracking.Ending) (_ runstate.History, changed bool) {
 	i := slices.IndexFunc(h.Runs, func(old tracking.Ending) bool { return old.ID == e.ID })
 	if i < 0 {
 		return h.With(e), true
@@ -95,8 +96,8 @@ func cutLines(e tracking.Ending) int { return cmp.Or(e.Cut, &tracking.CutWork{})
 
 // EditRun applies edit to the run with that ID and writes the result, unless edit returns false. It retries on
 // conflicts. found is false if the run is neither current nor in the history, or if the record is damaged.
-func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run) bool) (found bool, err error) {
-	err = r.Update(ctx, r.ReadRun, func(v decide.View) (*tracking.Run, error) {
+func (r *Record) EditRun(ctx context.Context, id string, edit func(*runstate.Run) bool) (found bool, err error) {
+	err = r.Update(ctx, r.ReadRun, func(v decide.View) (*runstate.Run, error) {
 		if v.Rewound {
 			return nil, errors.New("upgrade: the record has lost commits")
 		}
@@ -122,31 +123,31 @@ func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run
 
 // editPastRun implements EditRun for a run that has been replaced. Its history entry keeps only the aborted work that
 // edit adds.
-func (r *Record) editPastRun(ctx context.Context, id string, edit func(*tracking.Run) bool) (found bool, err error) {
-	err = r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) {
+func (r *Record) editPastRun(ctx context.Context, id string, edit func(*runstate.Run) bool) (found bool, err error) {
+	err = r.editHistory(ctx, func(h runstate.History) (runstate.History, bool) {
 		i := slices.IndexFunc(h.Runs, func(e tracking.Ending) bool { return e.ID == id })
 		found = i >= 0
 		if !found {
 			return h, false
 		}
-		past := tracking.Run{ID: id, Cut: h.Runs[i].Cut}
+		past := runstate.Run{ID: id, Cut: h.Runs[i].Cut}
 		edit(&past)
 		return merge(h, tracking.Ending{ID: id, Cut: past.Cut})
 	})
 	return found, err
 }
 
-func (r *Record) readHistory(ctx context.Context) (tracking.History, tracking.Revision, error) {
-	data, rev, err := r.c.Store.Load(ctx, tracking.KeyHistory)
+func (r *Record) readHistory(ctx context.Context) (runstate.History, tracking.Revision, error) {
+	data, rev, err := r.c.Store.Load(ctx, runstate.KeyHistory)
 	if err != nil {
-		return tracking.History{}, "", fmt.Errorf("upgrade: read the history: %w", err)
+		return runstate.History{}, "", fmt.Errorf("upgrade: read the history: %w", err)
 	}
-	h, err := tracking.DecodeHistory(data)
+	h, err := runstate.DecodeHistory(data)
 	return h, rev, err
 }
 
 // editHistory applies edit to the history, and writes the result if edit reports a change. It retries on conflicts.
-func (r *Record) editHistory(ctx context.Context, edit func(tracking.History) (tracking.History, bool)) error {
+func (r *Record) editHistory(ctx context.Context, edit func(runstate.History) (runstate.History, bool)) error {
 	h, rev, err := r.readHistory(ctx)
 	if err != nil {
 		return err
@@ -161,7 +162,7 @@ func (r *Record) editHistory(ctx context.Context, edit func(tracking.History) (t
 		return err
 	}
 
-	_, err = r.c.Store.Swap(ctx, tracking.KeyHistory, rev, data)
+	_, err = r.c.Store.Swap(ctx, runstate.KeyHistory, rev, data)
 	if errors.Is(err, tracking.ErrConflict) {
 		return r.editHistory(ctx, edit)
 	}
@@ -172,7 +173,7 @@ func (r *Record) editHistory(ctx context.Context, edit func(tracking.History) (t
 }
 
 // AddLocalRollback adds e, a rollback without a run, to the history. run is the current run, whose result comes first.
-func (r *Record) AddLocalRollback(ctx context.Context, run *tracking.Run, e tracking.Ending) error {
+func (r *Record) AddLocalRollback(ctx context.Context, run *runstate.Run, e tracking.Ending) error {
 	r.AddToHistory(ctx, run)
-	return r.editHistory(ctx, func(h tracking.History) (tracking.History, bool) { return merge(h, e) })
+	return r.editHistory(ctx, func(h runstate.History) (runstate.History, bool) { return merge(h, e) })
 }

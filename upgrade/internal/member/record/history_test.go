@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -22,10 +23,10 @@ type historyCounter struct {
 }
 
 func (c historyCounter) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	if key == tracking.KeyHistory {
+	if key == runstate.KeyHistory {
 		c.writes.Add(1)
-		data, _, err := c.Load(ctx, tracking.KeyRun)
-		if g, e := tracking.DecodeGist(data); errors.Join(err, e) == nil && g.Status == tracking.Working {
+		data, _, err := c.Load(ctx, runstate.KeyRun)
+		if g, e := runstate.DecodeGist(data); errors.Join(err, e) == nil && g.Status == tracking.Working {
 			c.early.Add(1)
 		}
 	}

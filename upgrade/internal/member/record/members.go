@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -16,7 +17,7 @@ const excludedInterval = 10 * time.Second
 // Members returns the members of the cluster. While run is in progress, the health of the members that it excludes is
 // checked only rarely, because a hanging member would delay every step. Once the excluded members recover, they count
 // toward the quorum like any other.
-func (r *Record) Members(ctx context.Context, run *tracking.Run) ([]cluster.Member, error) {
+func (r *Record) Members(ctx context.Context, run *runstate.Run) ([]cluster.Member, error) {
 	hasExcluded := run.Status == tracking.Working && len(run.Forgotten) > 0
 	if !hasExcluded {
 		return r.listMembers(ctx)
@@ -50,7 +51,7 @@ func (r *Record) listMembers(ctx context.Context) ([]cluster.Member, error) {
 }
 
 // ignoringExcluded returns a context in which the cluster does not check the other members that run excludes.
-func (r *Record) ignoringExcluded(ctx context.Context, run *tracking.Run) context.Context {
+func (r *Record) ignoringExcluded(ctx context.Context, run *runstate.Run) context.Context {
 	for _, id := range run.Forgotten {
 		if id != r.c.Self {
 			ctx = cluster.Ignore(ctx, cluster.MemberID(id))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
@@ -32,7 +33,7 @@ func TestExcludedMemberReturns(t *testing.T) {
 			sim.Add(cluster.Member{ID: id, Voter: true, Healthy: true, Leader: id == "m1"})
 		}
 		r := record.New(record.Config{Self: "m1", Cluster: ignoring{sim.Member("m1")}})
-		run := tracking.Run{Status: tracking.Working, Forgotten: []string{"m2"}}
+		run := runstate.Run{Status: tracking.Working, Forgotten: []string{"m2"}}
 		wants := func(when string, want bool) {
 			t.Helper()
 			all, err := r.Members(t.Context(), &run)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -23,12 +24,12 @@ type Reader struct {
 	allStale bool
 	stale    map[string]bool // keys that have changed since they were read
 
-	codec   tracking.RunCodec
-	run     tracking.Run
+	codec   runstate.RunCodec
+	run     runstate.Run
 	runRev  tracking.Revision
 	rewound bool // run lacks a write that this process has seen
-	plan    tracking.Plan
-	reports map[string]tracking.Report
+	plan    runstate.Plan
+	reports map[string]runstate.Report
 	members []cluster.Member // the members whose reports are all cached or marked stale
 
 	matchingPlan string // ID of the plan that is known to list exactly those members
@@ -40,7 +41,7 @@ type Reader struct {
 
 // NewReader returns a Reader with an empty cache.
 func (r *Record) NewReader() *Reader {
-	return &Reader{record: r, allStale: true, stale: map[string]bool{}, reports: map[string]tracking.Report{}}
+	return &Reader{record: r, allStale: true, stale: map[string]bool{}, reports: map[string]runstate.Report{}}
 }
 
 // ReadAll reads the run, the members, the plan and all reports. Now and Local of the view are zero.
@@ -78,7 +79,7 @@ func (c *Reader) ReadOwn(ctx context.Context) (decide.View, error) { return c.re
 
 // InvalidateOwn makes the next Read reload the run and this member's report, which this member may just have written.
 func (c *Reader) InvalidateOwn() {
-	c.markStale([]string{tracking.KeyRun, tracking.MemberKey(c.record.c.Self)})
+	c.markStale([]string{runstate.KeyRun, runstate.MemberKey(c.record.c.Self)})
 }
 
 // Invalidate empties the cache.
@@ -88,7 +89,7 @@ func (c *Reader) Invalidate() {
 }
 
 // InvalidateRun makes the next Read ask the store for the run.
-func (c *Reader) InvalidateRun() { c.stale[tracking.KeyRun] = true }
+func (c *Reader) InvalidateRun() { c.stale[runstate.KeyRun] = true }
 
 // markStale makes the next read reload keys from the store, or all keys if keys is nil.
 func (c *Reader) markStale(keys []string) {
@@ -97,7 +98,7 @@ func (c *Reader) markStale(keys []string) {
 	}
 	for _, k := range keys {
 		// No step depends on other keys.
-		if k == tracking.KeyRun || k == tracking.KeyPlan || strings.HasPrefix(k, tracking.KeyMember) {
+		if k == runstate.KeyRun || k == runstate.KeyPlan || strings.HasPrefix(k, runstate.KeyMember) {
 			c.stale[k] = true
 		}
 	}
@@ -129,7 +130,7 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 	}
 
 	v := decide.View{Self: c.record.c.Self, Boot: c.record.c.Boot, Fleet: c.record.c.Fleet != nil}
-	if c.stale[tracking.KeyRun] {
+	if c.stale[runstate.KeyRun] {
 		if err := c.reloadRun(ctx); err != nil {
 			return v, err
 		}
@@ -147,15 +148,15 @@ func (c *Reader) applyInvalidation() {
 	clear(c.stale)
 	clear(c.reports)
 	c.members = nil
-	c.stale[tracking.KeyRun] = true
-	c.stale[tracking.KeyPlan] = true
+	c.stale[runstate.KeyRun] = true
+	c.stale[runstate.KeyPlan] = true
 	c.allStale = false
 }
 
 // reloadRun loads the run from the store into the cache.
 func (c *Reader) reloadRun(ctx context.Context) error {
 	seen := c.record.lastSeen() // taken before the load, so that a write during the load is not mistaken for a lost one
-	data, rev, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
+	data, rev, err := c.record.c.Store.Load(ctx, runstate.KeyRun)
 	if err != nil {
 		return fmt.Errorf("upgrade: read the run: %w", err)
 	}
@@ -184,7 +185,7 @@ func (c *Reader) reloadRun(ctx context.Context) error {
 		c.record.markSeen(c.run)
 	}
 
-	delete(c.stale, tracking.KeyRun)
+	delete(c.stale, runstate.KeyRun)
 	return nil
 }
 
@@ -224,7 +225,7 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 
 // dropLeaderCache drops the plan and the other members' reports, which a follower does not keep up to date.
 func (c *Reader) dropLeaderCache() {
-	c.plan = tracking.Plan{}
+	c.plan = runstate.Plan{}
 	c.members = nil
 	if len(c.reports) > 1 {
 		clear(c.reports)
@@ -243,28 +244,28 @@ func (c *Reader) planListsMembers(v *decide.View) bool {
 func (c *Reader) evictStaleReports() []string {
 	var evicted []string
 	for id := range c.reports {
-		if c.stale[tracking.MemberKey(id)] {
+		if c.stale[runstate.MemberKey(id)] {
 			evicted = append(evicted, id)
 			delete(c.reports, id)
 		}
 	}
-	maps.DeleteFunc(c.stale, func(key string, _ bool) bool { return strings.HasPrefix(key, tracking.KeyMember) })
+	maps.DeleteFunc(c.stale, func(key string, _ bool) bool { return strings.HasPrefix(key, runstate.KeyMember) })
 	return evicted
 }
 
 // readPlan adds the plan of v.Run to v, if it has one. It reloads the plan if necessary.
 func (c *Reader) readPlan(ctx context.Context, v *decide.View) error {
 	planMissing := v.Run.Status == tracking.Working && c.plan.Run != v.Run.ID
-	if c.stale[tracking.KeyPlan] || planMissing {
-		data, _, err := c.record.c.Store.Load(ctx, tracking.KeyPlan)
+	if c.stale[runstate.KeyPlan] || planMissing {
+		data, _, err := c.record.c.Store.Load(ctx, runstate.KeyPlan)
 		if err != nil {
 			return fmt.Errorf("upgrade: read the plan: %w", err)
 		}
-		c.plan, err = tracking.DecodePlan(data)
+		c.plan, err = runstate.DecodePlan(data)
 		if err != nil {
 			return err
 		}
-		delete(c.stale, tracking.KeyPlan)
+		delete(c.stale, runstate.KeyPlan)
 	}
 
 	// The stored plan may belong to an earlier run.
@@ -278,7 +279,7 @@ func (c *Reader) readPlan(ctx context.Context, v *decide.View) error {
 func (c *Reader) adoptMembers(ctx context.Context, v *decide.View) error {
 	if v.Fleet {
 		// The reports of departed members are deleted, which Wait need not report.
-		maps.DeleteFunc(c.reports, func(id string, _ tracking.Report) bool {
+		maps.DeleteFunc(c.reports, func(id string, _ runstate.Report) bool {
 			_, isMember := v.MemberOf(id)
 			return !isMember
 		})
@@ -300,7 +301,7 @@ func (c *Reader) readReport(ctx context.Context, id string) error {
 		return nil
 	}
 
-	data, rev, err := c.record.c.Store.Load(ctx, tracking.MemberKey(id))
+	data, rev, err := c.record.c.Store.Load(ctx, runstate.MemberKey(id))
 	if err != nil {
 		return fmt.Errorf("upgrade: read the report of %s: %w", id, err)
 	}
@@ -313,7 +314,7 @@ func (c *Reader) readReport(ctx context.Context, id string) error {
 		}
 	}
 
-	report, err := tracking.DecodeReport(data)
+	report, err := runstate.DecodeReport(data)
 	if err == nil {
 		c.reports[id] = report
 	}

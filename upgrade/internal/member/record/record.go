@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -26,7 +27,7 @@ type Config struct {
 	Fleet   *Fleet // nil outside a fleet
 
 	// BeforeReplace is called with a run that this process is about to replace or remove.
-	BeforeReplace func(context.Context, tracking.Run)
+	BeforeReplace func(context.Context, runstate.Run)
 }
 
 // A Logger logs a message with alternating keys and values.
@@ -43,9 +44,9 @@ type Record struct {
 	shared chan *Reader  // in a fleet, holds the requests' cache while it is not in use
 
 	mu        sync.Mutex
-	run       tracking.Run // the last run that this process wrote
+	run       runstate.Run // the last run that this process wrote
 	runRev    tracking.Revision
-	report    tracking.Report // the last report that this process wrote
+	report    runstate.Report // the last report that this process wrote
 	reportRev tracking.Revision
 	inHistory string // identifies the last result that AddToHistory has handled
 	seen      mark   // the latest write of the run that this process has seen
@@ -86,12 +87,12 @@ func NoDatabase(member string, err error) *api.Refusal {
 }
 
 // Run reads the run. The error is a refusal.
-func (r *Record) Run(ctx context.Context) (tracking.Run, error) {
-	data, _, err := r.c.Store.Load(ctx, tracking.KeyRun)
+func (r *Record) Run(ctx context.Context) (runstate.Run, error) {
+	data, _, err := r.c.Store.Load(ctx, runstate.KeyRun)
 	if err != nil {
-		return tracking.Run{}, Unavailable(err)
+		return runstate.Run{}, Unavailable(err)
 	}
-	run, err := tracking.DecodeRun(data)
+	run, err := runstate.DecodeRun(data)
 	if err != nil {
 		return run, Unavailable(err)
 	}
@@ -100,7 +101,7 @@ func (r *Record) Run(ctx context.Context) (tracking.Run, error) {
 
 // Revision reads the revision of the run, without decoding the run.
 func (r *Record) Revision(ctx context.Context) (tracking.Revision, error) {
-	_, rev, err := r.c.Store.Load(ctx, tracking.KeyRun)
+	_, rev, err := r.c.Store.Load(ctx, runstate.KeyRun)
 	if err != nil {
 		return "", fmt.Errorf("upgrade: read the run: %w", err)
 	}
@@ -130,7 +131,7 @@ func (r *Record) Wait(ctx context.Context, since tracking.Revision) (tracking.Re
 }
 
 // Until waits until ok reports true for the run.
-func (r *Record) Until(ctx context.Context, ok func(tracking.Run) bool) error {
+func (r *Record) Until(ctx context.Context, ok func(runstate.Run) bool) error {
 	for {
 		position, err := r.Wait(ctx, "")
 		if err != nil {

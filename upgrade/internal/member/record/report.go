@@ -4,14 +4,15 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 )
 
 // EditReport applies edit to this member's report and writes it, unless edit fails. Only this member writes that key,
 // so a conflict is not retried.
-func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) error) error {
-	key := tracking.MemberKey(r.c.Self)
+func (r *Record) EditReport(ctx context.Context, edit func(*runstate.Report) error) error {
+	key := runstate.MemberKey(r.c.Self)
 	report, rev, err := r.reportToEdit(ctx, key)
 	if err != nil {
 		return err
@@ -35,7 +36,7 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 	}
 
 	// Remember the report as it was written, so that the next edit need not load it.
-	report.Format = tracking.Format // Encode has set this only in its own copy
+	report.Format = runstate.Format // Encode has set this only in its own copy
 	r.report = report
 	r.reportRev = rev
 	return nil
@@ -43,7 +44,7 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 
 // reportToEdit returns this member's report, which is stored under key, and its revision. It returns an error if this
 // process has to yield to another one with the same member ID.
-func (r *Record) reportToEdit(ctx context.Context, key string) (tracking.Report, tracking.Revision, error) {
+func (r *Record) reportToEdit(ctx context.Context, key string) (runstate.Report, tracking.Revision, error) {
 	if written, rev := r.writtenReport(); rev != "" {
 		return written, rev, nil
 	}
@@ -51,14 +52,14 @@ func (r *Record) reportToEdit(ctx context.Context, key string) (tracking.Report,
 	// This process does not know the stored report, which another process may have written.
 	data, rev, err := r.c.Store.Load(ctx, key)
 	if err != nil {
-		return tracking.Report{}, "", fmt.Errorf("upgrade: read our report: %w", err)
+		return runstate.Report{}, "", fmt.Errorf("upgrade: read our report: %w", err)
 	}
-	report, err := tracking.DecodeReport(data)
+	report, err := runstate.DecodeReport(data)
 	if err != nil {
-		return tracking.Report{}, "", err
+		return runstate.Report{}, "", err
 	}
 	if r.yieldsToRival(report.Boot, rev) {
-		return tracking.Report{}, "", fmt.Errorf("upgrade: another process keeps writing the report of %s: "+
+		return runstate.Report{}, "", fmt.Errorf("upgrade: another process keeps writing the report of %s: "+
 			"two servers have that ID, so change it on one of them", r.c.Self)
 	}
 	return report, rev, nil
@@ -66,7 +67,7 @@ func (r *Record) reportToEdit(ctx context.Context, key string) (tracking.Report,
 
 // writtenReport returns the last report that this process wrote, and its revision. The revision is "" if the report
 // must be reloaded.
-func (r *Record) writtenReport() (tracking.Report, tracking.Revision) {
+func (r *Record) writtenReport() (runstate.Report, tracking.Revision) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.report, r.reportRev

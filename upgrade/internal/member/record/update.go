@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -20,7 +21,7 @@ var ErrRetry = errors.New("observe again")
 //
 // An error from edit is returned unchanged. Any other error is an *api.Refusal.
 func (r *Record) Update(ctx context.Context, observe func(context.Context) (decide.View, error),
-	edit func(decide.View) (*tracking.Run, error)) error {
+	edit func(decide.View) (*runstate.Run, error)) error {
 	for {
 		v, err := observe(ctx)
 		if err != nil {
@@ -51,8 +52,8 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 // Request is like Update, for a change that an operator has requested. In a fleet it increments FleetState.Requested,
 // so that members detect the loss of that change even after they restart.
 func (r *Record) Request(ctx context.Context, observe func(context.Context) (decide.View, error),
-	edit func(decide.View) (*tracking.Run, error)) error {
-	return r.Update(ctx, observe, func(v decide.View) (*tracking.Run, error) {
+	edit func(decide.View) (*runstate.Run, error)) error {
+	return r.Update(ctx, observe, func(v decide.View) (*runstate.Run, error) {
 		next, err := edit(v)
 		if next != nil && v.Fleet {
 			next.Fleet.Requested = v.Run.Fleet.Requested + 1
@@ -66,7 +67,7 @@ func (r *Record) Request(ctx context.Context, observe func(context.Context) (dec
 func (r *Record) NoteRestartCut(ctx context.Context, id string, cut decide.Cut) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return r.Update(ctx, r.ReadRun, func(v decide.View) (*tracking.Run, error) {
+	return r.Update(ctx, r.ReadRun, func(v decide.View) (*runstate.Run, error) {
 		v.Now = time.Now().UTC()
 		return v.NoteRestartCut(id, cut), nil
 	})
@@ -84,7 +85,7 @@ func (r *Record) Apply(ctx context.Context, v *decide.View, s decide.Step) error
 
 // Swap replaces v.Run with next by compare-and-swap, and logs the new lines of its transcript. The error wraps
 // tracking.ErrConflict if the run has changed since v. During a wave, Swap backs off before returning that error.
-func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) error {
+func (r *Record) Swap(ctx context.Context, v decide.View, next runstate.Run) error {
 	old := v.Run
 
 	r.preserveOutgoingRun(ctx, &old, &next)
@@ -98,7 +99,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	}
 
 	if v.Codec == nil {
-		v.Codec = &tracking.RunCodec{}
+		v.Codec = &runstate.RunCodec{}
 	}
 	data, err := v.Codec.Encode(next)
 	if err != nil {
@@ -106,7 +107,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	}
 
 	began := time.Now()
-	rev, err := r.c.Store.Swap(ctx, tracking.KeyRun, v.Rev, data)
+	rev, err := r.c.Store.Swap(ctx, runstate.KeyRun, v.Rev, data)
 	if errors.Is(err, tracking.ErrConflict) {
 		waitAfterConflict(ctx, &v, time.Since(began))
 	}
@@ -115,7 +116,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	}
 
 	// Remember the run as it was written, so that a Reader need not decode it.
-	next.Format = tracking.Format // Encode has set this only in its own copy
+	next.Format = runstate.Format // Encode has set this only in its own copy
 	r.mu.Lock()
 	r.run = next
 	r.runRev = rev
@@ -131,7 +132,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 
 // preserveOutgoingRun keeps what must outlast the run old, if next replaces or removes that run. There is no later
 // chance to do so.
-func (r *Record) preserveOutgoingRun(ctx context.Context, old, next *tracking.Run) {
+func (r *Record) preserveOutgoingRun(ctx context.Context, old, next *runstate.Run) {
 	replaced := next.ID != old.ID
 	removed := next.Status == tracking.None && old.Status != tracking.None
 	if replaced {
@@ -143,7 +144,7 @@ func (r *Record) preserveOutgoingRun(ctx context.Context, old, next *tracking.Ru
 }
 
 // Written returns the last run that this process wrote, and its revision. Both are zero before the first write.
-func (r *Record) Written() (tracking.Run, tracking.Revision) {
+func (r *Record) Written() (runstate.Run, tracking.Revision) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.run, r.runRev
@@ -151,7 +152,7 @@ func (r *Record) Written() (tracking.Run, tracking.Revision) {
 
 // logChange logs the events that were added to the run between old and next, and any new reason why it waits. These
 // messages are stable: see docs/reference/monitoring.md.
-func (r *Record) logChange(old, next tracking.Run) {
+func (r *Record) logChange(old, next runstate.Run) {
 	if waiting := next.WaitsFor(); isNewWait(old.WaitsFor(), waiting) {
 		r.c.Log.Warn("gate.waiting", "run", next.ID, "gate", waiting.Gate,
 			"reason", waiting.Reason, "member", waiting.Member, "text", waiting.Message)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -31,7 +32,7 @@ func recordIn(members cluster.Membership, store tracking.Store) *record.Record {
 }
 
 // addLine is an edit that adds text to the transcript.
-func addLine(v decide.View, text string) (*tracking.Run, error) {
+func addLine(v decide.View, text string) (*runstate.Run, error) {
 	r := v.Draft()
 	r.ID = "R"
 	r.Add(time.Time{}, "", "run.note", text)
@@ -55,10 +56,10 @@ func TestUpdateBeginsAgain(t *testing.T) {
 	store := trackingtest.NewMemory()
 	r, other := recordOver(store), recordOver(store)
 	calls := 0
-	err := r.Update(t.Context(), r.ReadRun, func(v decide.View) (*tracking.Run, error) {
+	err := r.Update(t.Context(), r.ReadRun, func(v decide.View) (*runstate.Run, error) {
 		switch calls++; calls {
 		case 1:
-			if err := other.Update(t.Context(), other.ReadRun, func(v decide.View) (*tracking.Run, error) {
+			if err := other.Update(t.Context(), other.ReadRun, func(v decide.View) (*runstate.Run, error) {
 				return addLine(v, "theirs")
 			}); err != nil {
 				t.Fatal(err)
@@ -95,7 +96,7 @@ func TestUpdateErrors(t *testing.T) {
 			return true, nil
 		}))
 		calls := 0
-		err := r.Update(t.Context(), r.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		err := r.Update(t.Context(), r.ReadRun, func(v decide.View) (*runstate.Run, error) {
 			if calls++; calls > 1 {
 				t.Fatalf("%s: it is tried again", name)
 			}

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -75,7 +76,7 @@ const maxEditRetries = 10
 //
 // It rereads only the run. Reading all reports can take longer than the interval between a wave's writes, so every
 // retry would conflict again.
-func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.View) (*tracking.Run, error)) error {
+func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.View) (*runstate.Run, error)) error {
 	for range maxEditRetries {
 		fresh, err := r.ReadRun(ctx)
 		if err != nil {

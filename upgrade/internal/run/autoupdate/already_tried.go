@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -57,7 +58,7 @@ func (s *survey) addForgottenReleases() {
 // that run, because writing it may have failed.
 func (s *survey) withLatestEnding(history []tracking.Ending) []tracking.Ending {
 	current, ended := s.run.Ending()
-	if !ended || (tracking.History{Runs: history}).Has(current.ID) {
+	if !ended || (runstate.History{Runs: history}).Has(current.ID) {
 		return history
 	}
 	return append([]tracking.Ending{current}, history...)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
@@ -12,7 +12,7 @@ import (
 // Detours returns the feed's archives for platform that a fleet member may need to get from version old to goal. The
 // archive of goal comes first, then those of the required releases in between, newest first. The caller must still
 // verify each archive. An error explains why the feed cannot be used.
-func (f *Follower) Detours(ctx context.Context, old, goal, platform string) (archives []tracking.Archive, err error) {
+func (f *Follower) Detours(ctx context.Context, old, goal, platform string) (archives []runstate.Archive, err error) {
 	shared, err := f.loadShared(ctx)
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func (f *Follower) Detours(ctx context.Context, old, goal, platform string) (arc
 
 	add := func(release feed.Release, version string) {
 		if a, served := release.For([]string{platform}); served {
-			archives = append(archives, tracking.Archive{
+			archives = append(archives, runstate.Archive{
 				Digest:  string(a.Digest()),
 				Size:    a.Size,
 				Product: f.c.Product,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/steady"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -31,7 +32,7 @@ type facts struct {
 	shared  sharedState
 	machine string // identifies a standalone server, whose shared state may be a copy from an image
 
-	run         tracking.Run
+	run         runstate.Run
 	lastAuto    time.Time         // corrected start time of the last automatic run whose release still runs
 	tried       map[string]string // the outcome of each version that was tried, as a phrase
 	attempts    map[string]attempts

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
@@ -68,7 +69,7 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 
 // runBypassesFeed reports whether run is installing the archive d, and got it from an upload or for a rollback. A run
 // uses the feed's host only if its release was downloaded from there. last is the latest download, or nil.
-func runBypassesFeed(run *tracking.Run, last *job, d archive.Digest) bool {
+func runBypassesFeed(run *runstate.Run, last *job, d archive.Digest) bool {
 	beingInstalled := decide.UnderWay(run) && run.Archive.Digest == string(d)
 	fromFeed := run.Kind != tracking.KindRollback && last != nil && last.Digest == string(d)
 	return beingInstalled && !fromFeed

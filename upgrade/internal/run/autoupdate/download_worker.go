@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A worker is the goroutine that performs one download job.
@@ -157,13 +158,13 @@ func (s *survey) validateJob(j job) (*feed.Release, feed.Archive, error) {
 	// A restore of the record may revive an old download.
 	excluded := j.By == autoBy && s.whyNotRetried(j.Version) != ""
 	if s.predatesRollback(&j) || excluded {
-		return nil, feed.Archive{}, api.RefuseFeed(waiting(reasons.TriedBefore,
+		return nil, feed.Archive{}, situation.RefuseFeed(waiting(reasons.TriedBefore,
 			"to try it again: "+retryCommand(j.Version), "%s %s", j.Version, s.tried[j.Version]))
 	}
 
 	release, why := s.resolve(j.Version)
 	if why != nil {
-		return nil, feed.Archive{}, api.RefuseFeed(why)
+		return nil, feed.Archive{}, situation.RefuseFeed(why)
 	}
 	for _, entry := range release.Archives {
 		if string(entry.Digest()) == j.Digest {
@@ -311,7 +312,7 @@ func (f *Follower) verifyDownload(file *os.File, size int64, release *feed.Relea
 	}
 	var invalid *archive.Error
 	if errors.As(err, &invalid) {
-		return api.RefuseArchive(invalid)
+		return situation.RefuseArchive(invalid)
 	}
 	if err != nil {
 		return err

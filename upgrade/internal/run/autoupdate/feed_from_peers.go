@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // adoptNewestFeed updates this member's feed if another member reports a newer one. It fetches the feed from that
@@ -43,7 +44,7 @@ func (s *survey) memberWithNewestFeed(self string) string {
 }
 
 // Report returns the state of this member's feed, for other members. It returns nil if no feed is configured.
-func (f *Follower) Report() *api.PeerFeed {
+func (f *Follower) Report() *peerapi.Feed {
 	if !f.Follows() {
 		return nil
 	}
@@ -55,14 +56,14 @@ func (f *Follower) Report() *api.PeerFeed {
 }
 
 // Known is like Report, but does not check the state file. It is zero if no feed is configured.
-func (f *Follower) Known() api.PeerFeed {
+func (f *Follower) Known() peerapi.Feed {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.known()
 }
 
 // known returns the state of this member's feed. The caller holds f.mu.
-func (f *Follower) known() api.PeerFeed {
+func (f *Follower) known() peerapi.Feed {
 	own := f.own
 	own.Received = f.received.Load()
 	if f.signed != nil {
@@ -72,9 +73,9 @@ func (f *Follower) known() api.PeerFeed {
 }
 
 // Signed returns this member's copy of the feed file, after a poll if fresh is set.
-func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, error) {
+func (f *Follower) Signed(ctx context.Context, fresh bool) (peerapi.SignedFeed, error) {
 	if err := f.checkEnabled(); err != nil {
-		return api.SignedFeed{}, err
+		return peerapi.SignedFeed{}, err
 	}
 	if fresh {
 		f.pollNow(ctx)
@@ -82,7 +83,7 @@ func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, erro
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.loadLocal()
-	return api.SignedFeed{File: f.local.File, Seen: f.local.Seen}, nil
+	return peerapi.SignedFeed{File: f.local.File, Seen: f.local.Seen}, nil
 }
 
 // fetchFromPeer fetches, verifies and stores the feed of the member id. It returns false if the request fails or the

@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 const (
@@ -55,7 +56,7 @@ type Config struct {
 
 	Engine   Engine
 	Observe  func(context.Context) (decide.View, error)
-	Report   func() api.PeerReport // returns the part of this member's report that needs no I/O
+	Report   func() peerapi.Report // returns the part of this member's report that needs no I/O
 	Policy   func() archive.Policy // which archives this machine accepts
 	Record   *record.Record
 	Tracking tracking.Store
@@ -90,7 +91,7 @@ type Follower struct {
 	signed   *feed.Signed
 	etag     string
 	nextPoll time.Time
-	own      api.PeerFeed
+	own      peerapi.Feed
 }
 
 // New returns a Follower that has read nothing yet. An invalid c.Location is reported in its status.

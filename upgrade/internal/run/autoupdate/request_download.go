@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // Fetch refreshes the feed, and has one member download and stage the requested release. With o.Wait, it waits for the
@@ -30,7 +31,7 @@ func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownl
 	}
 	release, why := s.resolve(o.Version)
 	if why != nil {
-		return api.FeedDownload{}, api.RefuseFeed(why)
+		return api.FeedDownload{}, situation.RefuseFeed(why)
 	}
 
 	download, err := f.requestDownload(ctx, s, *release, job{
@@ -47,7 +48,7 @@ func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownl
 		return download.FeedDownload, err
 	}
 	if download.Failed != nil {
-		return download.FeedDownload, api.RefuseFeed(download.Failed)
+		return download.FeedDownload, situation.RefuseFeed(download.Failed)
 	}
 	return download.FeedDownload, nil
 }

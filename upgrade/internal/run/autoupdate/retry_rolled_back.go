@@ -8,9 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // A cause is the reason why a release that was tried is not running. The highest cause ever seen counts. The values are
@@ -129,7 +129,7 @@ func (x *facts) predatesRollback(j *job) bool {
 // addLocalRollbacks adds the versions that a member has rolled back on its own machine to x.attempts, which determines
 // what is retried. Only the rollback in r.Setback is known to be automatic. The others count as an operator's, and
 // prevent a retry. Excused means that the previous binary failed in the same way.
-func (x *facts) addLocalRollbacks(r api.PeerReport) {
+func (x *facts) addLocalRollbacks(r peerapi.Report) {
 	b := r.Setback
 	for _, version := range r.Failed {
 		if version != b.Version {

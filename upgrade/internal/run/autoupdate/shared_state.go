@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -90,7 +91,7 @@ func (s *sharedState) decode(data []byte) error {
 	if err := errors.Join(json.Unmarshal(data, &s.fields), json.Unmarshal(data, s)); err != nil {
 		return err
 	}
-	if s.Format > tracking.Format {
+	if s.Format > runstate.Format {
 		return tracking.ErrFormat
 	}
 	if len(s.Policy) == 0 {
@@ -116,10 +117,10 @@ func (s *sharedState) decodeStoredPolicy() error {
 
 // encode returns s as JSON, including the unknown fields that it was read with. It refuses a state in a newer format.
 func (s sharedState) encode() ([]byte, error) {
-	if s.Format > tracking.Format {
+	if s.Format > runstate.Format {
 		return nil, tracking.ErrFormat
 	}
-	s.Format = tracking.Format
+	s.Format = runstate.Format
 	data, err := json.Marshal(s)
 	fields := maps.Clone(s.fields)
 	if err == nil {

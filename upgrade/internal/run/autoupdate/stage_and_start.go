@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 const (
@@ -103,7 +105,7 @@ func (f *Follower) setObstacle(ctx context.Context, tried step, err error) {
 
 // blockedOn reports whether the member's last attempt to install the release of this step was blocked. If so, the
 // status shows the cause, and the leader waits before it retries.
-func (s step) blockedOn(member *api.PeerFeed) bool {
+func (s step) blockedOn(member *peerapi.Feed) bool {
 	return member.Obstacle != nil && s.release != nil && member.ObstacleVersion == s.release.Version
 }
 
@@ -138,7 +140,7 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 // unstageRolledBack unstages the release that download has staged although it was rolled back. That happens if the
 // database had lost the rollback, and the rollback returned to the record only after the download's last check.
 func (f *Follower) unstageRolledBack(ctx context.Context, s *survey, download *job) error {
-	return f.unstage(ctx, s.run.ID, func(v *decide.View) tracking.Run {
+	return f.unstage(ctx, s.run.ID, func(v *decide.View) runstate.Run {
 		return v.RemoveRestored(download.Version + " was rolled back")
 	})
 }
@@ -173,9 +175,9 @@ func (f *Follower) updateIfUnchanged(ctx context.Context, s *survey, change func
 
 // unstage discards a staged release, by replacing its run in the record with the result of remove. It does nothing if
 // that run has started or was replaced.
-func (f *Follower) unstage(ctx context.Context, run string, remove func(*decide.View) tracking.Run) error {
+func (f *Follower) unstage(ctx context.Context, run string, remove func(*decide.View) runstate.Run) error {
 	defer f.c.Record.Wake()
-	return f.c.Record.Update(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
+	return f.c.Record.Update(ctx, f.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		notStarted := v.Run.Status == tracking.Staged || v.Run.Status == tracking.Staging
 		if v.Run.ID != run || !notStarted {
 			return nil, nil

@@ -7,11 +7,12 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // Status returns the feed's section of the status, or nil if this member follows no feed. answers are the reports of
 // the other members.
-func (f *Follower) Status(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) *api.StatusFeed {
+func (f *Follower) Status(ctx context.Context, v *decide.View, answers map[string]peerapi.Report) *api.StatusFeed {
 	if !f.Follows() {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -73,7 +74,7 @@ func (f *Follower) stopRun(ctx context.Context, v decide.View, sh sharedState) (
 	if why == nil {
 		return false, nil
 	}
-	err = f.c.Record.Update(ctx, f.c.Observe, func(now decide.View) (next *tracking.Run, _ error) {
+	err = f.c.Record.Update(ctx, f.c.Observe, func(now decide.View) (next *runstate.Run, _ error) {
 		if now.Run.ID == v.Run.ID {
 			next = now.Object(*why)
 		}
@@ -96,7 +97,7 @@ func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
 	}
 
 	defer f.c.Record.Wake()
-	return f.c.Record.Request(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
+	return f.c.Record.Request(ctx, f.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		// Stop an automatic run to which the policy objects.
 		if why := f.objection(&v, shared); why != nil {
 			if stopped := v.Object(*why); stopped != nil {
@@ -116,7 +117,7 @@ func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
 
 // runWithoutModeObjection returns a copy of v.Run. If mode is install, the copy lacks any earlier objection that the
 // policy had another mode.
-func runWithoutModeObjection(v *decide.View, mode string) tracking.Run {
+func runWithoutModeObjection(v *decide.View, mode string) runstate.Run {
 	next := v.Run
 	if mode == api.AutoInstall {
 		next.Objections = v.WithoutObjection(reasons.PolicyTells)
@@ -127,7 +128,7 @@ func runWithoutModeObjection(v *decide.View, mode string) tracking.Run {
 // unstageWithdrawn discards the staged release, which the feed has withdrawn, and then its finished download. It
 // reports whether the first step has succeeded.
 func (f *Follower) unstageWithdrawn(ctx context.Context, s *survey) (changed bool, err error) {
-	remove := func(v *decide.View) tracking.Run { return v.Tombstone("the feed, which has withdrawn it").Run }
+	remove := func(v *decide.View) runstate.Run { return v.Tombstone("the feed, which has withdrawn it").Run }
 	if err := f.unstage(ctx, s.run.ID, remove); err != nil {
 		return false, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
@@ -18,7 +19,7 @@ import (
 type survey struct {
 	facts
 	view            decide.View
-	answers         map[string]api.PeerReport // reports of the members that were asked, and of this one
+	answers         map[string]peerapi.Report // reports of the members that were asked, and of this one
 	downloader      string                    // a member that can reach the source; "" if none can
 	peerFeedProblem *tracking.Waiting         // why another member's newer feed was rejected
 	fleet           fleetState                // zero outside a fleet
@@ -32,7 +33,7 @@ func (s *survey) leaderID() string {
 }
 
 // leaderFeed returns the leader's report on the feed, or nil if the leader has no feed or has not answered.
-func (s *survey) leaderFeed() *api.PeerFeed { return s.answers[s.leaderID()].Feed }
+func (s *survey) leaderFeed() *peerapi.Feed { return s.answers[s.leaderID()].Feed }
 
 // survey reads the record and queries all members, to gather the facts for choosing an update. The error is an
 // *api.Refusal.
@@ -64,8 +65,9 @@ func (f *Follower) loopSurvey(ctx context.Context) (*survey, error) {
 
 // buildSurvey gathers the facts for choosing an update from v, the record and the members' reports in answers. It
 // queries the leader and the downloading member if their reports are missing.
-func (f *Follower) buildSurvey(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (s *survey, err error) {
-	s = &survey{view: *v, answers: map[string]api.PeerReport{}}
+func (f *Follower) buildSurvey(ctx context.Context, v *decide.View,
+	answers map[string]peerapi.Report) (s *survey, err error) {
+	s = &survey{view: *v, answers: map[string]peerapi.Report{}}
 	s.shared, err = f.loadShared(ctx)
 	if err != nil {
 		return nil, err
@@ -166,7 +168,7 @@ func (s *survey) blockedByMemberFault() bool {
 
 // reportOrRecorded returns the answer of member. For a healthy member without one, it falls back to the version,
 // platform and previous binary that the record has.
-func (s *survey) reportOrRecorded(member cluster.Member) api.PeerReport {
+func (s *survey) reportOrRecorded(member cluster.Member) peerapi.Report {
 	report, answered := s.answers[string(member.ID)]
 	if !answered && member.Healthy {
 		recorded := s.view.Reports[string(member.ID)]
@@ -178,7 +180,7 @@ func (s *survey) reportOrRecorded(member cluster.Member) api.PeerReport {
 }
 
 // memberFault returns the fault of member that blocks automatic updates, judging by its report, or nil if it has none.
-func (s *survey) memberFault(member cluster.Member, report *api.PeerReport) *tracking.Waiting {
+func (s *survey) memberFault(member cluster.Member, report *peerapi.Report) *tracking.Waiting {
 	id := string(member.ID)
 	_, answered := s.answers[id]
 
@@ -195,7 +197,7 @@ func (s *survey) memberFault(member cluster.Member, report *api.PeerReport) *tra
 }
 
 // bakeToAwait returns the wait for the bake time in a member's report, or nil if automatic updates need not wait.
-func (s *survey) bakeToAwait(report *api.PeerReport, alarms []api.Alarm) *tracking.Waiting {
+func (s *survey) bakeToAwait(report *peerapi.Report, alarms []api.Alarm) *tracking.Waiting {
 	if report.Bake == nil || report.Bake.Until.IsZero() {
 		return nil
 	}
@@ -206,7 +208,7 @@ func (s *survey) bakeToAwait(report *api.PeerReport, alarms []api.Alarm) *tracki
 }
 
 // addMember adds the version, platform, release counter and previous binary of the member id to s.
-func (s *survey) addMember(id string, report *api.PeerReport) {
+func (s *survey) addMember(id string, report *peerapi.Report) {
 	// A member of a fleet that cannot catch up must not keep releases from all others.
 	lagging := s.view.Fleet && s.view.Drift(id) != "" && s.view.AnyRuns(s.view.Drift(id))
 	if report.Version != "" && !lagging {

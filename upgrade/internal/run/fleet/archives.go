@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -182,13 +183,13 @@ func (m *Member) share(ctx context.Context, d archive.Digest) error {
 // Supply adds a to the fleet's shared archives, as the archive of the target version or of the version before it.
 // Members can then use it to catch up or roll back. by names the operator. a must be verified and in the local store.
 // Supply starts no run. The error is an *api.Refusal.
-func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) error {
+func (m *Member) Supply(ctx context.Context, a runstate.Archive, by string) error {
 	// Store the archive first, and only then make the record refer to it in place of any earlier one.
 	if err := m.share(ctx, archive.Digest(a.Digest)); err != nil {
 		return record.Unavailable(err)
 	}
 
-	err := m.Record.Request(ctx, m.ObserveAll, func(v decide.View) (*tracking.Run, error) {
+	err := m.Record.Request(ctx, m.ObserveAll, func(v decide.View) (*runstate.Run, error) {
 		// A run that has begun during the upload may still be under way, or may have left the fleet with no use for
 		// this version. WithStored returns nil in the second case.
 		next := v.WithStored(a)
@@ -213,7 +214,7 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 
 // finishStaging marks the run r as staged if the backend has its archive. It is for runs whose members delay fetching
 // until their wave. Errors are ignored, because pollDuringWaves calls it again.
-func (m *Member) finishStaging(ctx context.Context, r tracking.Run) {
+func (m *Member) finishStaging(ctx context.Context, r runstate.Run) {
 	stored := false
 	for info, err := range m.backend.Archives().List(ctx) {
 		if err == nil && string(info.Digest) == r.Archive.Digest {
@@ -225,7 +226,7 @@ func (m *Member) finishStaging(ctx context.Context, r tracking.Run) {
 	}
 
 	defer m.Record.Wake()
-	_ = m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
+	_ = m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*runstate.Run, error) {
 		if v.Run.ID != r.ID {
 			return nil, nil
 		}

@@ -86,7 +86,7 @@ func TestCatchUpBeforeStart(t *testing.T) {
 		}, "a", "b")
 		app.backend = f.Backend
 		if f.Upgrade("a", "1.1.0"); commit {
-			must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+			must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		}
 		return app, f
 	}
@@ -175,7 +175,7 @@ func TestWorkersLearnWhenToStop(t *testing.T) {
 		}, "a", "b", "c")
 		must(t, f.At("a").Healthy(f.Ctx)) // a health route stops no worker
 		f.At("b").Config.Started.Outdated()
-		report, err := f.At("a").Check(f.Ctx, upgrade.CheckOptions{})
+		report, err := f.At("a").Check(f.Ctx, api.CheckOptions{})
 		must(t, err)
 		warned := slices.DeleteFunc(report.Checks, func(k api.Check) bool { return k.ID != api.CheckGate })
 		if len(warned) != 1 || warned[0].Member != "a" || !report.Ready {
@@ -189,7 +189,7 @@ func TestWorkersLearnWhenToStop(t *testing.T) {
 		if f.Rest(2 * time.Second); outdated(canary) || !outdated("a") {
 			t.Errorf("after NoWayBack: the canary %v, another member %v", outdated(canary), outdated("a"))
 		}
-		must(t, f.At("a").Resume(f.Ctx, upgrade.PauseOptions{}))
+		must(t, f.At("a").Resume(f.Ctx, api.PauseOptions{}))
 		if f.Ends(tracking.Finished); outdated("a") {
 			t.Error("it is outdated after its upgrade")
 		}

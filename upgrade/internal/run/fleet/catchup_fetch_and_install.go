@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -272,13 +273,13 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 
 // soloRun returns a private run, not stored in the fleet's record, that installs a on this member to catch up with the
 // target of v.
-func (m *Member) soloRun(v *decide.View, a tracking.Archive) tracking.Run {
+func (m *Member) soloRun(v *decide.View, a runstate.Archive) runstate.Run {
 	skip := checksSkippedInCatchUp(v)
 	kind := v.CatchUpKind()
 	if m.belowFloor(*v) { // this machine has installed a later release than the target before
 		kind = tracking.KindRollback
 	}
-	return tracking.Run{
+	return runstate.Run{
 		ID:        guard.CatchUpPrefix + guard.NewID(4),
 		Kind:      kind,
 		Status:    tracking.Working,

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -23,9 +24,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-func rollBack(f *Servers, at string) tracking.Run {
+func rollBack(f *Servers, at string) runstate.Run {
 	f.T.Helper()
-	_, err := f.At(at).Rollback(f.Ctx, upgrade.RollbackOptions{})
+	_, err := f.At(at).Rollback(f.Ctx, api.RollbackOptions{})
 	must(f.T, err)
 	return f.Ends(tracking.Finished)
 }
@@ -45,7 +46,7 @@ func TestCatchUp(t *testing.T) {
 	scene(t, "a few at a time, with a trial", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c", "d", "e", "f")
 		f.Upgrade("a", "1.1.0")
-		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{}))
 		f.Restarts()
 		for i := range 5 {
 			f.Add(fmt.Sprint("n", i), "1.0.0")
@@ -95,10 +96,10 @@ func TestCatchUp(t *testing.T) {
 		f.Upgrade("a", "1.1.0")
 		rollBack(f, "a")
 		f.Begin("a", "1.1.0")
-		r := f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
-		must(t, f.At("a").Pause(f.Ctx, upgrade.PauseOptions{}))
+		r := f.Until(func(r runstate.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
+		must(t, f.At("a").Pause(f.Ctx, api.PauseOptions{}))
 		f.Rest(time.Minute)
-		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{}))
 		if f.Rest(time.Minute); f.Machine(r.Turns[0].Member).Installed() != "1.1.0" {
 			t.Error("it has gone back by itself")
 		}
@@ -166,7 +167,7 @@ func TestCatchUp(t *testing.T) {
 		}, "a", "b")
 		release := PackedWith(t, archive.Manifest{Product: "kvd", Version: "1.1.0", Counter: 1, Expires: time.Now().Add(5 * time.Minute)},
 			Script("1.1.0"))
-		_, err = f.At("a").Stage(f.Ctx, bytes.NewReader(release), upgrade.StageOptions{Size: -1})
+		_, err = f.At("a").Stage(f.Ctx, bytes.NewReader(release), api.StageOptions{Size: -1})
 		must(t, err)
 		start(f, "a", upgrade.StartOptions{})
 		f.Ends(tracking.Finished)
@@ -202,10 +203,10 @@ func TestCatchUp(t *testing.T) {
 	scene(t, "a rollback that was cancelled is not undone", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Upgrade("a", "1.1.0")
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		must(t, err)
-		r := f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
-		must(t, f.At("c").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		r := f.Until(func(r runstate.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
+		must(t, f.At("c").Unstage(f.Ctx, api.UnstageOptions{}))
 		f.Add("d", "1.0.0")
 		if f.Rest(time.Minute); f.Machine(r.Turns[0].Member).Installed() != "1.0.0" || f.Machine("d").Installed() != "1.0.0" {
 			t.Errorf("a member has caught up to what was being rolled back: %s", f.Restarts())
@@ -233,13 +234,13 @@ func TestArchives(t *testing.T) {
 		}
 		Stage(t, f.At("b"), "1.1.0")
 		holds("staged:", 1)
-		must(t, f.At("b").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		must(t, f.At("b").Unstage(f.Ctx, api.UnstageOptions{}))
 		holds("unstaged:", 0)
 		for _, version := range []string{"1.1.0", "1.2.0", "1.3.0"} {
 			f.Upgrade("b", version)
 		}
 		holds("for the target and a rollback", 2)
-		must(t, f.At("b").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("b").Commit(f.Ctx, api.CommitOptions{}))
 		holds("committed:", 1)
 	})
 	scene(t, "come from the feed if that has them", func(t *testing.T) {
@@ -310,7 +311,7 @@ func TestSharedData(t *testing.T) {
 		f.Rest(2 * time.Second)
 		wantContains(t, RefusedFor(t, f.At("c").Healthy(f.Ctx), reasons.Outdated).Message, "c runs 1.0.0, and the shared data need 1.1.0 or later")
 		wantContains(t, lastNotice(t, "c"), "fleet.outdated c runs 1.0.0")
-		_, err := f.At("c").Rollback(f.Ctx, upgrade.RollbackOptions{Now: true})
+		_, err := f.At("c").Rollback(f.Ctx, api.RollbackOptions{Now: true})
 		RefusedFor(t, err, reasons.DataNotReadable)
 		f.Ends(tracking.Finished)
 		f.Add("d", "1.0.0")
@@ -354,7 +355,7 @@ func TestSharedData(t *testing.T) {
 		f.Upgrade("a", "1.1.0")
 		f.Add("born", "1.1.0")
 		f.Rest(time.Second)
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		if RefusedFor(t, err, reasons.DataNotReadable); !f.At("b").Journal().Target().Shut {
 			t.Error("b would still go back by itself")
 		}
@@ -370,7 +371,7 @@ func TestSharedData(t *testing.T) {
 		}, "a", "b", "c")
 		f.Kill("c")
 		f.Upgrade("a", "1.1.0")
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		f.Start("c")
 		f.Add("early", "1.2.0")
 		f.Rest(time.Minute)
@@ -395,9 +396,9 @@ func TestForgedTarget(t *testing.T) {
 			c.Keys, c.AllowUnsigned = []archive.PublicKey{site.Key.Public()}, false
 		}, "a", "b")
 		backend, unsigned := f.Backend.Handle(), Packed(t, "1.1.0")
-		forge(f, func(r *tracking.Run) {
+		forge(f, func(r *runstate.Run) {
 			r.Fleet.SetBy, r.Fleet.Skip = "FORGED", []string{api.CheckSignature}
-			r.Fleet.Target = tracking.Archive{Version: "1.1.0", Digest: string(archive.DigestOf(unsigned)),
+			r.Fleet.Target = runstate.Archive{Version: "1.1.0", Digest: string(archive.DigestOf(unsigned)),
 				Size: int64(len(unsigned)), SignedBy: []string{site.Key.Public().ID()}}
 		})
 		_, err := backend.Archives().Put(f.Ctx, "", bytes.NewReader(unsigned))

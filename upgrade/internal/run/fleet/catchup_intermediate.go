@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -14,7 +15,7 @@ import (
 
 // A catchUpStep is the release that a member installs next in order to catch up.
 type catchUpStep struct {
-	archive tracking.Archive
+	archive runstate.Archive
 	release archive.Verified // zero if the previous binary is used
 }
 
@@ -68,7 +69,7 @@ func (m *Member) obtainFromFeed(ctx context.Context, v *decide.View, cause error
 
 // intermediateMayHelp reports whether run, which installs an intermediate release, may help a member that cannot use
 // the target's archive because of cause. Such a release helps only by bringing newer keys, and only in an upgrade.
-func intermediateMayHelp(run *tracking.Run, cause error) bool {
+func intermediateMayHelp(run *runstate.Run, cause error) bool {
 	return untrusted(cause) && run.Kind != tracking.KindRollback
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -50,7 +51,7 @@ func newPublished(t *testing.T, edit func(string, *upgrade.Config), ids ...strin
 }
 
 // install publishes version, signed by key, and upgrades the fleet to it.
-func (p *published) install(key archive.PrivateKey, version string, platforms ...string) tracking.Run {
+func (p *published) install(key archive.PrivateKey, version string, platforms ...string) runstate.Run {
 	p.T.Helper()
 	p.site.PublishBy(key, version, platforms...)
 	_, err := p.At("a").Feed().Fetch(p.Ctx, api.FetchOptions{Wait: true})
@@ -142,7 +143,7 @@ func TestDetours(t *testing.T) {
 		file, err := os.Open(filepath.Join(f.site.Dir, foreign.Path))
 		must(t, err)
 		defer file.Close()
-		forge(f.Servers, func(r *tracking.Run) {
+		forge(f.Servers, func(r *runstate.Run) {
 			r.Fleet.Target.Digest, r.Fleet.Target.Size = string(foreign.Digest()), foreign.Size
 		})
 		_, err = f.Backend.Handle().Archives().Put(f.Ctx, foreign.Digest(), file)
@@ -159,7 +160,7 @@ func TestDetours(t *testing.T) {
 		f.Rest(20 * time.Second)
 		wantDrift(f.Servers, "late", "1.1.0", "withdrawn")
 		f.Terminate("late")
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		f.Start("late")
 		f.Rest(20 * time.Second)
 		f.Have("a 1.1.0, b 1.1.0, late 1.1.0")

@@ -108,8 +108,8 @@ func TestClonesAreNamedUntilTheyRestart(t *testing.T) {
 					t.Fatalf("the state is %s, with the actions %v", sit.State, s.Actions)
 				}
 			}
-			wantContains(t, RefusedFor(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}), reasons.NotFinished).Message, id)
-			report, err := f.At("a").Check(f.Ctx, upgrade.CheckOptions{})
+			wantContains(t, RefusedFor(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}), reasons.NotFinished).Message, id)
+			report, err := f.At("a").Check(f.Ctx, api.CheckOptions{})
 			must(t, err)
 			i := slices.IndexFunc(report.Checks, func(k api.Check) bool { return k.ID == api.CheckDistinct })
 			if i < 0 {
@@ -125,7 +125,7 @@ func TestClonesAreNamedUntilTheyRestart(t *testing.T) {
 			if s, err := f.At("a").Status(f.Ctx); err != nil || len(s.Members) != len(all) {
 				t.Errorf("%d members after the restarts: %v", len(s.Members), err)
 			}
-			must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+			must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		})
 	}
 }

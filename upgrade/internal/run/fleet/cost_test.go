@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -57,7 +58,7 @@ func TestCostPerMember(t *testing.T) {
 				}
 			}()
 			Stage(t, f.At("m01"), "1.1.0")
-			_, err := f.At("m01").Plan(f.Ctx, upgrade.CheckOptions{})
+			_, err := f.At("m01").Plan(f.Ctx, api.CheckOptions{})
 			must(t, err)
 			f.Upgrade("m01", "1.1.0")
 			perMember = calls.Load() / int64(n)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -80,7 +81,7 @@ func (s watchedStore) Put(ctx context.Context, want archive.Digest, r io.Reader)
 
 func stageByWave(f *Servers, at string) {
 	f.T.Helper()
-	opt := upgrade.StageOptions{Size: -1, FetchByWave: true}
+	opt := api.StageOptions{Size: -1, FetchByWave: true}
 	staged, err := f.At(at).Stage(f.Ctx, bytes.NewReader(f.Release("1.1.0")), opt)
 	if must(f.T, err); !staged.FetchByWave {
 		f.T.Fatal("the release was staged on all members")
@@ -93,8 +94,8 @@ func start(f *Servers, at string, opt upgrade.StartOptions) {
 	must(f.T, err)
 }
 
-func canaryIs(state tracking.State) func(tracking.Run) bool {
-	return func(r tracking.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == state }
+func canaryIs(state tracking.State) func(runstate.Run) bool {
+	return func(r runstate.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == state }
 }
 
 // slowDrain lets a test look at the fleet while the canary is about to restart.
@@ -111,7 +112,7 @@ func TestFetchByWave(t *testing.T) {
 		d := new(downloads)
 		f := NewServers(t, slowDrain(d), "a", "b", "c", "d")
 		stageByWave(f, "d")
-		report, err := f.At("d").Check(f.Ctx, upgrade.CheckOptions{Probe: true})
+		report, err := f.At("d").Check(f.Ctx, api.CheckOptions{Probe: true})
 		if must(t, err); !report.Ready {
 			t.Errorf("%+v", report.Checks)
 		}
@@ -154,7 +155,7 @@ func TestFetchByWave(t *testing.T) {
 		f := NewServers(t, d.edit, "a", "b", "c")
 		note := func(want string) {
 			t.Helper()
-			p, err := f.At("a").Plan(f.Ctx, upgrade.CheckOptions{Rollout: tracking.Rollout{FetchByWave: true}})
+			p, err := f.At("a").Plan(f.Ctx, api.CheckOptions{Rollout: tracking.Rollout{FetchByWave: true}})
 			must(t, err)
 			wantContains(t, strings.Join(p.Waves.Notes, "; "), want)
 		}
@@ -183,7 +184,7 @@ func TestFetchByWave(t *testing.T) {
 		start(f, "a", upgrade.StartOptions{})
 		f.Ends(tracking.Failed)
 		broken.Store(false)
-		_, err := f.At("d").Retry(f.Ctx, upgrade.RetryOptions{})
+		_, err := f.At("d").Retry(f.Ctx, api.RetryOptions{})
 		must(t, err)
 		f.Until(canaryIs(tracking.Prepared))
 		f.Rest(3 * time.Second)
@@ -201,9 +202,9 @@ func TestFetchByWave(t *testing.T) {
 		f.Rest(3 * time.Second)
 		d.want(t, "before the canary restarts", canary)
 		f.Until(canaryIs(tracking.Accepted))
-		_, err := f.At("d").Rollback(f.Ctx, upgrade.RollbackOptions{Now: true})
+		_, err := f.At("d").Rollback(f.Ctx, api.RollbackOptions{Now: true})
 		must(t, err)
-		f.Until(func(r tracking.Run) bool { return r.Kind == tracking.KindRollback })
+		f.Until(func(r runstate.Run) bool { return r.Kind == tracking.KindRollback })
 		f.Ends(tracking.Finished)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0, d 1.0.0")
 	})
@@ -213,10 +214,10 @@ func TestFetchByWave(t *testing.T) {
 		stageByWave(f, "a")
 		start(f, "a", upgrade.StartOptions{})
 		f.Until(canaryIs(tracking.Prepared))
-		must(t, f.At("a").Pause(f.Ctx, upgrade.PauseOptions{}))
+		must(t, f.At("a").Pause(f.Ctx, api.PauseOptions{}))
 		f.Rest(2 * time.Minute)
 		d.want(t, "paused", "b")
-		must(t, f.At("a").Resume(f.Ctx, upgrade.PauseOptions{}))
+		must(t, f.At("a").Resume(f.Ctx, api.PauseOptions{}))
 		f.Ends(tracking.Finished)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})

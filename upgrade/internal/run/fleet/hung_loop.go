@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -49,7 +49,7 @@ func (m *Member) overdueSince(lastOutage time.Time) time.Duration {
 // reportHung marks in this member's report that its control loop hangs. Such a member also counts as unready.
 func (m *Member) reportHung(ctx context.Context) error {
 	defer m.Record.Wake()
-	return m.Record.EditReport(ctx, func(r *tracking.Report) error {
+	return m.Record.EditReport(ctx, func(r *runstate.Report) error {
 		r.Presence.Hung = true
 		r.Presence.Unready = true
 		r.Presence.Behind = "its upgrade engine hangs; restart the server"

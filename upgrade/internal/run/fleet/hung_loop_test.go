@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -44,7 +45,7 @@ func TestHungLeader(t *testing.T) {
 		t.Cleanup(release)
 		f.Upgrade("b", "1.1.0")
 		stuck.Store(true)
-		_, err := f.At("b").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("b").Rollback(f.Ctx, api.RollbackOptions{})
 		must(t, err)
 		return f, release
 	}

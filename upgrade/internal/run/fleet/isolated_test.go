@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -135,7 +136,7 @@ func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 			f.Upgrade("a", "1.2.0")
 			f.Add("b", image)
 			f.Rest(20 * time.Second)
-			_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+			_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 			must(t, err)
 			stays(f, "a 1.2.0, b 1.1.0")
 		}))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -24,6 +25,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
@@ -50,16 +52,16 @@ type Parts struct {
 	Observe    func(context.Context) (decide.View, error) // reads the run, the members and this machine's state
 	ObserveAll func(context.Context) (decide.View, error) // also reads the reports
 	ObserveRun func(context.Context) (decide.View, error) // omits the members, so it works before Join
-	Report     func(context.Context) api.PeerReport       // returns this member's report, without readiness
-	FeedState  func() api.PeerFeed                        // the feed's part of that report, without I/O
-	AtPath     func(context.Context) string               // see api.PeerReport.AtPath
+	Report     func(context.Context) peerapi.Report       // returns this member's report, without readiness
+	FeedState  func() peerapi.Feed                        // the feed's part of that report, without I/O
+	AtPath     func(context.Context) string               // see peerapi.Report.AtPath
 	Check      func(context.Context, api.CheckOptions) (api.CheckReport, error)
 	Objection  func(context.Context, *tracking.Restart) *peer.Objection
 	EndBake    func() error
 	Reread     func() // makes the engine read the record again
 
 	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
-	Detours  func(ctx context.Context, from, to, platform string) ([]tracking.Archive, error) // see autoupdate.Follower
+	Detours  func(ctx context.Context, from, to, platform string) ([]runstate.Archive, error) // see autoupdate.Follower
 
 	Disabled error // why this member refuses upgrades; nil if it does not
 }
@@ -86,8 +88,8 @@ type Member struct {
 
 	mu           sync.Mutex
 	view         decide.View // the loop's latest view, without the reports
-	presence     tracking.Presence
-	peer         api.PeerReport // the decoded form of presence.Peer
+	presence     runstate.Presence
+	peer         peerapi.Report // the decoded form of presence.Peer
 	catchUp      catchUpState
 	betterLeader string // see decide.View.FitterLeader
 	shared       string // the latest run whose archive was seen in the backend during staging
@@ -110,7 +112,7 @@ func New(backend Backend, id string, started *guard.Started, log record.Logger) 
 		viewChanged:  make(chan struct{}, 1),
 		poolErrors:   make(chan error, 1),
 		nudges:       nudges{added: make(chan struct{}, 1)},
-		presence:     tracking.Presence{Unready: true},
+		presence:     runstate.Presence{Unready: true},
 		joiningUntil: time.Now().Add(firstReadTimeout),
 	}
 	closed := func() bool { return m.InService() != nil }
@@ -200,7 +202,7 @@ func (m *Member) joinWithRetries(ctx, heartbeatCtx context.Context) bool {
 		var membership cluster.Membership
 		err := claimForProduct(ctx, m.backend.Record(), m.started.Identity.Product)
 		if err == nil {
-			ownKeys := []string{tracking.MemberKey(m.id), answerKey(m.id)}
+			ownKeys := []string{runstate.MemberKey(m.id), answerKey(m.id)}
 			membership = m.backend.Join(heartbeatCtx, cluster.MemberID(m.id), ownKeys)
 			m.log.Info("joining the fleet", "member", m.id)
 		}
@@ -241,7 +243,7 @@ func (m *Member) exitIsDeliberate() bool {
 
 // leaveRun releases what this departing member holds in the run, such as its turn, and notifies the affected members.
 func (m *Member) leaveRun(ctx context.Context) error {
-	err := m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
+	err := m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*runstate.Run, error) {
 		if s := v.LeaveFleet(); s.Do == decide.ActSwap {
 			return &s.Run, nil
 		}
@@ -299,5 +301,5 @@ func (m *Member) lastView() decide.View {
 
 // answerKey returns the key in the record under which the member id answers other members' requests.
 func answerKey(id string) string {
-	return keyAnswer + strings.TrimPrefix(tracking.MemberKey(id), tracking.KeyMember)
+	return keyAnswer + strings.TrimPrefix(runstate.MemberKey(id), runstate.KeyMember)
 }

@@ -6,9 +6,10 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
@@ -19,7 +20,7 @@ func TestLostRollbackIsRepeatedBeforeACommit(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	upgradeTo := func(version string) func(*Servers) { return func(f *Servers) { f.Upgrade("a", version) } }
 	back := func(f *Servers) { rollBack(f, "a") }
-	commit := func(f *Servers) { must(f.T, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{})) }
+	commit := func(f *Servers) { must(f.T, f.At("a").Commit(f.Ctx, api.CommitOptions{})) }
 	first, good, bad := upgradeTo("1.1.0"), upgradeTo("1.2.0"), upgradeTo("1.3.0")
 	type steps []func(*Servers)
 	m := tiertest.NewMatrix(t, "only the rollback", "everything")
@@ -49,10 +50,10 @@ func TestLostRollbackIsRepeatedBeforeACommit(t *testing.T) {
 			if sit.State == situation.StateDrift {
 				t.Errorf("the members run the right version, but: %+v", sit.Findings)
 			}
-			err := f.At("b").Commit(f.Ctx, upgrade.CommitOptions{})
+			err := f.At("b").Commit(f.Ctx, api.CommitOptions{})
 			wantContains(t, RefusedFor(t, err, reasons.NotFinished).Remedy, "rollback --to 1.2.0")
 
-			wantRollback(f, upgrade.RollbackOptions{To: "1.2.0"}, "1.3.0", "1.2.0", "")
+			wantRollback(f, api.RollbackOptions{To: "1.2.0"}, "1.3.0", "1.2.0", "")
 			stores(f, "1.2.0")
 			commit(f)
 			f.Add("old", "1.0.0")
@@ -68,7 +69,7 @@ func TestNoMemberIsExpectedToRunARejectedRelease(t *testing.T) {
 		f := twiceUpgraded(t, nil, "a", "b")
 		canary := pauseAtCanary(f, "1.3.0")
 		restore := f.Backend.Backup()
-		wantRollback(f, upgrade.RollbackOptions{Now: true}, "1.3.0", "1.2.0", canary)
+		wantRollback(f, api.RollbackOptions{Now: true}, "1.3.0", "1.2.0", canary)
 		if lose(f, restore); f.Status("a", canary).Expected != "" {
 			t.Errorf("%s should run %s", canary, f.Status("a", canary).Expected)
 		}
@@ -82,7 +83,7 @@ func TestStatusPredictsTheEndOfALostTurn(t *testing.T) {
 		m.Run(confirm.String(), bubble(func(t *testing.T) {
 			f := NewSignedServers(t, func(_ string, c *upgrade.Config) { c.ConfirmTimeout = confirm }, "a", "b", "c", "d")
 			f.Upgrade("a", "1.1.0")
-			_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+			_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 			must(t, err)
 			lost := loseInTurn(f, "")
 			f.Rest(18 * time.Second)
@@ -92,7 +93,7 @@ func TestStatusPredictsTheEndOfALostTurn(t *testing.T) {
 					statuses = append(statuses, status(f, id))
 				}
 			}
-			f.Until(func(r tracking.Run) bool { return r.Turn(lost) == nil })
+			f.Until(func(r runstate.Run) bool { return r.Turn(lost) == nil })
 			for _, s := range statuses {
 				finding := situation.Of(&s, s.ObservedAt).Findings[0]
 				wantContains(t, finding.Then, "the rollback stops waiting")

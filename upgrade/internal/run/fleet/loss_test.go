@@ -7,9 +7,11 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -18,19 +20,19 @@ import (
 func lose(f *Servers, restore func()) {
 	f.T.Helper()
 	restore()
-	f.Until(func(r tracking.Run) bool { return r.Fleet.Halted != "" })
+	f.Until(func(r runstate.Run) bool { return r.Fleet.Halted != "" })
 	f.Rest(2 * time.Second)
-	must(f.T, f.At("a").Resume(f.Ctx, upgrade.PauseOptions{}))
+	must(f.T, f.At("a").Resume(f.Ctx, api.PauseOptions{}))
 	f.Rest(20 * time.Second)
 }
 
 // wantRollback requests a rollback, which has to undo from and restart exactly those members.
-func wantRollback(f *Servers, o upgrade.RollbackOptions, from, to, restarts string) {
+func wantRollback(f *Servers, o api.RollbackOptions, from, to, restarts string) {
 	f.T.Helper()
 	f.Restarts()
 	id, err := f.At("a").Rollback(f.Ctx, o)
 	must(f.T, err)
-	f.Until(func(r tracking.Run) bool { return r.ID == id })
+	f.Until(func(r runstate.Run) bool { return r.ID == id })
 	r := f.Ends(tracking.Finished)
 	if got := f.Restarts(); r.From != from || r.Fleet.Target.Version != to || got != restarts {
 		f.T.Errorf("%s -> %s has restarted %q, want %s -> %s and %q", r.From, r.Fleet.Target.Version, got, from, to, restarts)
@@ -54,7 +56,7 @@ func TestLostRollback(t *testing.T) {
 			t.Error("one old image hides the advice to repeat the rollback")
 		}
 		f.Terminate("old")
-		wantRollback(f, upgrade.RollbackOptions{}, "1.1.0", "1.0.0", "")
+		wantRollback(f, api.RollbackOptions{}, "1.1.0", "1.0.0", "")
 	})
 	scene(t, "its repetition goes no further", func(t *testing.T) {
 		f := twiceUpgraded(t, nil, "a")
@@ -62,7 +64,7 @@ func TestLostRollback(t *testing.T) {
 		f.Upgrade("a", "1.3.0")
 		rollBack(f, "a")
 		lose(f, restore)
-		wantRollback(f, upgrade.RollbackOptions{}, "1.3.0", "1.2.0", "")
+		wantRollback(f, api.RollbackOptions{}, "1.3.0", "1.2.0", "")
 	})
 	scene(t, "the next release is not rolled back to it", func(t *testing.T) {
 		f := twiceUpgraded(t, nil, "a")
@@ -77,9 +79,9 @@ func TestLostRollback(t *testing.T) {
 		f := NewSignedServers(t, nil, "a", "b", "c")
 		pauseAtCanary(f, "1.1.0")
 		restore := f.Backend.Backup()
-		wantRollback(f, upgrade.RollbackOptions{Now: true}, "1.1.0", "1.0.0", "b")
+		wantRollback(f, api.RollbackOptions{Now: true}, "1.1.0", "1.0.0", "b")
 		lose(f, restore)
-		_, err := f.At("a").Retry(f.Ctx, upgrade.RetryOptions{})
+		_, err := f.At("a").Retry(f.Ctx, api.RetryOptions{})
 		RefusedFor(t, err, reasons.NothingStaged)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
 	})
@@ -92,10 +94,10 @@ func TestLostRollback(t *testing.T) {
 		f.Start("c")
 		f.Rest(time.Minute)
 		f.Stage("a", "1.3.0") // a new run does not make it a cause either
-		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{}))
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, c 1.2.0")
-		wantRollback(f, upgrade.RollbackOptions{}, "1.2.0", "1.1.0", "c")
+		wantRollback(f, api.RollbackOptions{}, "1.2.0", "1.1.0", "c")
 	})
 	scene(t, "a member that returns overrides no later installation", func(t *testing.T) {
 		f := twiceUpgraded(t, nil, "a", "c")
@@ -129,14 +131,14 @@ func TestLostRollback(t *testing.T) {
 // The members are stopped during the restore, so only their journals can show the loss.
 func TestLostRequestHaltsAfterARestart(t *testing.T) {
 	for name, request := range map[string]func(*Servers) error{
-		"cancel": func(f *Servers) error { return f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}) },
+		"cancel": func(f *Servers) error { return f.At("a").Unstage(f.Ctx, api.UnstageOptions{}) },
 		"exclusion": func(f *Servers) error {
-			_, err := f.At("a").Retry(f.Ctx, upgrade.RetryOptions{Forget: []string{"dead"}})
+			_, err := f.At("a").Retry(f.Ctx, api.RetryOptions{Forget: []string{"dead"}})
 			return err
 		},
 		"resume and pause": func(f *Servers) error {
-			must(f.T, f.At("a").Resume(f.Ctx, upgrade.PauseOptions{}))
-			return f.At("a").Pause(f.Ctx, upgrade.PauseOptions{})
+			must(f.T, f.At("a").Resume(f.Ctx, api.PauseOptions{}))
+			return f.At("a").Pause(f.Ctx, api.PauseOptions{})
 		},
 	} {
 		scene(t, name, func(t *testing.T) {
@@ -169,7 +171,7 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 		f.Kill("dead")
 		f.Rest(10 * time.Second)
 		canary := pauseAtCanary(f, "1.4.0")
-		wantRollback(f, upgrade.RollbackOptions{Now: true, To: "1.3.0"}, "1.4.0", "1.3.0", canary)
+		wantRollback(f, api.RollbackOptions{Now: true, To: "1.3.0"}, "1.4.0", "1.3.0", canary)
 	})
 	scene(t, "images, then a whole upgrade", func(t *testing.T) {
 		f := fromImages(t, "a")
@@ -186,13 +188,13 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 		scene(t, name, func(t *testing.T) {
 			f := twiceUpgraded(t, nil, "a", "b")
 			if commit {
-				must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+				must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 				f.Rest(5 * time.Second)
 			}
 			restore := f.Backend.Backup()
 			canary := pauseAtCanary(f, "1.3.0")
 			lose(f, restore)
-			wantRollback(f, upgrade.RollbackOptions{Now: true, To: "1.2.0"}, "1.3.0", "1.2.0", canary)
+			wantRollback(f, api.RollbackOptions{Now: true, To: "1.2.0"}, "1.3.0", "1.2.0", canary)
 		})
 	}
 	for name, again := range map[string]bool{"two lost upgrades": false, "two lost upgrades, one repeated": true} {
@@ -204,7 +206,7 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 			if lose(f, restore); again {
 				f.Upgrade("a", "1.4.0")
 			}
-			_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{Now: !again})
+			_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{Now: !again})
 			must(t, err)
 			f.Ends(tracking.Finished)
 			f.Have("a 1.3.0")
@@ -212,8 +214,8 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 	}
 }
 
-func upload(f *Servers, release []byte) (upgrade.Staged, error) {
-	return f.At("a").Stage(f.Ctx, bytes.NewReader(release), upgrade.StageOptions{By: "jane", Size: -1})
+func upload(f *Servers, release []byte) (api.Staged, error) {
+	return f.At("a").Stage(f.Ctx, bytes.NewReader(release), api.StageOptions{By: "jane", Size: -1})
 }
 
 // stores uploads version, which must start nothing.
@@ -238,7 +240,7 @@ func TestArchiveBelowTheFloor(t *testing.T) {
 	scene(t, "the first version", func(t *testing.T) {
 		f := first(t, "a")
 		f.Replace("1.0.0", "a")
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		RefusedFor(t, err, reasons.NoPrevious)
 		if way := status(f, "a").Rollback; way.To != "1.1.0" || len(way.ByName) != 1 || way.ByName[0] != "1.0.0" {
 			t.Errorf("want the version that ran before, and the image by name: %+v", way)
@@ -275,7 +277,7 @@ func TestArchiveBelowTheFloor(t *testing.T) {
 			_, err := upload(f, release)
 			RefusedFor(t, err, reason)
 		}
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		_, err := upload(f, f.Release("1.1.0"))
 		RefusedFor(t, err, archive.RolledBack)
 	})
@@ -284,7 +286,7 @@ func TestArchiveBelowTheFloor(t *testing.T) {
 // loseInTurn kills the next member that has restarted in the run.
 func loseInTurn(f *Servers, but string) string {
 	var id string
-	f.Until(func(r tracking.Run) bool {
+	f.Until(func(r runstate.Run) bool {
 		for _, t := range r.Turns {
 			if t.State == tracking.Rejoining && t.Member != but {
 				id = t.Member
@@ -299,7 +301,7 @@ func loseInTurn(f *Servers, but string) string {
 func TestRollbackPastALostMachine(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const evict = 5 * time.Minute
-	begin := func(t *testing.T, minAvailable string, o upgrade.RollbackOptions) *Servers {
+	begin := func(t *testing.T, minAvailable string, o api.RollbackOptions) *Servers {
 		f := NewSignedServers(t, func(_ string, c *upgrade.Config) { c.MinAvailable = minAvailable }, "a", "b", "c", "d")
 		f.Upgrade("a", "1.1.0")
 		_, err := f.At("a").Rollback(f.Ctx, o)
@@ -307,7 +309,7 @@ func TestRollbackPastALostMachine(t *testing.T) {
 		return f
 	}
 	m := tiertest.NewMatrix(t, "one at a time")
-	for name, options := range map[string]upgrade.RollbackOptions{
+	for name, options := range map[string]api.RollbackOptions{
 		"one at a time":    {},
 		"with max-down":    {Rollout: tracking.Rollout{MaxDown: "1"}},
 		"in waves":         {Rollout: tracking.Rollout{Waves: "1,2"}},
@@ -324,14 +326,14 @@ func TestRollbackPastALostMachine(t *testing.T) {
 	}
 	scene(t, "the former leader", func(t *testing.T) {
 		tiertest.Need(t, tiertest.Proof)
-		f := begin(t, "", upgrade.RollbackOptions{})
-		id := f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 }).Leader
-		f.Until(func(r tracking.Run) bool { return r.Turn(id) != nil && r.Turn(id).State == tracking.Rejoining })
+		f := begin(t, "", api.RollbackOptions{})
+		id := f.Until(func(r runstate.Run) bool { return len(r.Turns) > 0 }).Leader
+		f.Until(func(r runstate.Run) bool { return r.Turn(id) != nil && r.Turn(id).State == tracking.Rejoining })
 		f.Kill(id)
 		wantContains(t, f.Ends(tracking.Finished).FinalState, "no answer from "+id)
 	})
 	scene(t, "a second one fails it", func(t *testing.T) {
-		f := begin(t, "1", upgrade.RollbackOptions{})
+		f := begin(t, "1", api.RollbackOptions{})
 		first, began := loseInTurn(f, ""), time.Now()
 		second := loseInTurn(f, first)
 		r := f.Ends(tracking.Failed)
@@ -342,14 +344,14 @@ func TestRollbackPastALostMachine(t *testing.T) {
 	})
 	scene(t, "a member that has returned does not count", func(t *testing.T) {
 		tiertest.Need(t, tiertest.Proof)
-		f := begin(t, "1", upgrade.RollbackOptions{})
+		f := begin(t, "1", api.RollbackOptions{})
 		first := loseInTurn(f, "")
 		loseInTurn(f, first)
 		f.Start(first)
 		f.Ends(tracking.Finished)
 	})
 	scene(t, "MinAvailable holds", func(t *testing.T) {
-		f := begin(t, "3", upgrade.RollbackOptions{})
+		f := begin(t, "3", api.RollbackOptions{})
 		loseInTurn(f, "")
 		f.Restarts()
 		if f.Rest(3 * time.Minute); f.Restarts() != "" || f.Run().Waiting.Reason != reasons.QuorumAtRisk {
@@ -359,10 +361,10 @@ func TestRollbackPastALostMachine(t *testing.T) {
 	scene(t, "the canary of the upgrade that it cancels", func(t *testing.T) {
 		f := NewSignedServers(t, nil, "a", "b", "c", "d")
 		f.Begin("a", "1.1.0")
-		f.Until(func(r tracking.Run) bool { return r.Turn("c") != nil && r.Turn("c").State == tracking.Restarting })
+		f.Until(func(r runstate.Run) bool { return r.Turn("c") != nil && r.Turn("c").State == tracking.Restarting })
 		f.Kill("c")
 		began := time.Now()
-		if wantRollback(f, upgrade.RollbackOptions{Now: true}, "1.1.0", "1.0.0", "b"); time.Since(began) >= evict {
+		if wantRollback(f, api.RollbackOptions{Now: true}, "1.1.0", "1.0.0", "b"); time.Since(began) >= evict {
 			t.Errorf("it took %v", time.Since(began))
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
 )
@@ -43,7 +44,7 @@ func TestAnotherProductStaysOut(t *testing.T) {
 		}, "a", "b")
 		f.Add("other", "1.3.0")
 		wantContains(t, f.Upgrade("a", "1.1.0").FinalState, "on a b in")
-		_, err := f.At("other").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("other").Rollback(f.Ctx, api.RollbackOptions{})
 		wantContains(t, RefusedFor(t, err, reasons.OtherFleet).Message, `billing, and has not joined: its fleet belongs to "kvd"`)
 		RefusedFor(t, f.At("other").Config.Started.NoWayBack(f.Ctx), reasons.OtherFleet)
 		must(t, f.At("other").Healthy(f.Ctx))
@@ -60,7 +61,7 @@ func TestNoRollbackOutOfTheFleet(t *testing.T) {
 		}, "a")
 		f.Begin("a", "1.1.0")
 		f.Rest(time.Minute)
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		wantContains(t, RefusedFor(t, err, reasons.NoPrevious).Message, "1.0.0, which has never been a member")
 	})
 }

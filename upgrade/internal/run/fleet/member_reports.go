@@ -6,15 +6,17 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // reportSources identifies the state from which a peer report is built.
 type reportSources struct {
 	journal uint64 // see journal.Store.Changes
-	feed    api.PeerFeed
+	feed    peerapi.Feed
 	atPath  string
 }
 
@@ -42,13 +44,13 @@ func (m *Member) refreshPeerReport(ctx context.Context) {
 	m.mu.Unlock()
 
 	if text, err := json.Marshal(report); err == nil {
-		m.setPresence(func(p *tracking.Presence) { p.Peer = string(text) })
+		m.setPresence(func(p *runstate.Presence) { p.Peer = string(text) })
 	}
 }
 
 // peerReportExpiry returns when report must be rebuilt even if its reportSources are unchanged. The result is zero,
 // which means at once, if the report has a part that changes independently of them.
-func peerReportExpiry(report *api.PeerReport) time.Time {
+func peerReportExpiry(report *peerapi.Report) time.Time {
 	changesWithTime := report.Bake != nil || report.Setback.Pending
 	dependsOnOtherFiles := len(report.Old) > 0 || report.Data != nil
 	if changesWithTime || dependsOnOtherFiles {
@@ -74,9 +76,9 @@ func (m *Member) keepPublishedEnd(published, next *api.StatusBake) {
 
 // Reports reads the reports of the other healthy members from the record, and returns them by ID. It implements
 // peer.Relay.
-func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport {
+func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[string]peerapi.Report {
 	ids := m.healthyPeers(members)
-	found := map[string]api.PeerReport{}
+	found := map[string]peerapi.Report{}
 
 	// One read of all reports pays off only if several are needed. The loop below reads fewer one by one, so that a
 	// follower that asks only for the leader's report does not load them all.
@@ -102,9 +104,9 @@ func (m *Member) Reports(ctx context.Context, members []cluster.Member) map[stri
 
 // decodePeerReport extracts the status report of the member id from its entry in the record. ok is false if the entry
 // holds no valid report of that member.
-func decodePeerReport(id string, stored tracking.Report) (report api.PeerReport, ok bool) {
+func decodePeerReport(id string, stored runstate.Report) (report peerapi.Report, ok bool) {
 	if err := json.Unmarshal([]byte(stored.Presence.Peer), &report); err != nil || report.Member != id {
-		return api.PeerReport{}, false
+		return peerapi.Report{}, false
 	}
 
 	// A hung engine sets Unready too, which does not mean that the application has stopped serving.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -16,7 +17,7 @@ import (
 
 func declare(f *Servers, version string) error {
 	defer f.Rest(2 * time.Second)
-	return f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{By: "jane", SchemaUnchanged: version})
+	return f.At("a").Unstage(f.Ctx, api.UnstageOptions{By: "jane", SchemaUnchanged: version})
 }
 
 func TestFailedMigration(t *testing.T) {
@@ -50,7 +51,7 @@ func TestFailedMigration(t *testing.T) {
 	scene(t, "a cancellation does not wait", func(t *testing.T) {
 		f := stranded(t)
 		began := time.Now()
-		if must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{})); time.Since(began) > time.Second {
+		if must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{})); time.Since(began) > time.Second {
 			t.Errorf("it took %v", time.Since(began))
 		}
 		limit(f, "1.2.0")
@@ -87,8 +88,8 @@ func TestFailedMigration(t *testing.T) {
 	})
 	scene(t, "a commit since then stays", func(t *testing.T) {
 		f := stranded(t)
-		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		f.Stage("a", "1.3.0")
 		must(t, declare(f, "1.2.0"))
 		limit(f, "1.1.0")
@@ -151,7 +152,7 @@ func TestFailedMigration(t *testing.T) {
 		}, "a", "b")
 		f.Begin("a", "1.1.0")
 		f.Rest(10 * time.Second)
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{Now: true})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{Now: true})
 		must(t, err)
 		f.Rest(20 * time.Second)
 		return f
@@ -165,7 +166,7 @@ func TestFailedMigration(t *testing.T) {
 	})
 	scene(t, "an older library migrates despite that rollback", func(t *testing.T) {
 		f := undone(t, cutOff)
-		forge(f, func(r *tracking.Run) { r.Fleet.Oldest = "1.1.0" })
+		forge(f, func(r *runstate.Run) { r.Fleet.Oldest = "1.1.0" })
 		f.Rest(time.Second)
 		f.Upgrade("a", "1.2.0")
 	})
@@ -188,7 +189,7 @@ func TestFailedMigration(t *testing.T) {
 	scene(t, "a release below the limit is warned of", func(t *testing.T) {
 		f := stranded(t)
 		f.Stage("a", "1.1.0")
-		report, err := f.At("a").Check(f.Ctx, upgrade.CheckOptions{})
+		report, err := f.At("a").Check(f.Ctx, api.CheckOptions{})
 		must(t, err)
 		wantContains(t, fmt.Sprint(report.Checks), "1.1.0 is older than 1.2.0, which the shared data need")
 	})

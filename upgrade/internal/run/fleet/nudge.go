@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -74,7 +75,7 @@ func (n *nudges) flush(ctx context.Context, store tracking.Store) error {
 
 // keysToNudge returns the keys to write so that the members affected by the change from old to next reread the record.
 // Nudges are needed only while a run is working or members catch up. At other times, every member watches the run.
-func keysToNudge(old, next tracking.Run) (keys []string) {
+func keysToNudge(old, next runstate.Run) (keys []string) {
 	if old.Status != tracking.Working && len(old.Fleet.CatchingUp) == 0 {
 		return nil
 	}
@@ -107,7 +108,7 @@ func keysToNudge(old, next tracking.Run) (keys []string) {
 }
 
 // concernsAll reports whether every member has to learn of the change from old to next.
-func concernsAll(old, next *tracking.Run) bool {
+func concernsAll(old, next *runstate.Run) bool {
 	if old.ID != next.ID || old.Status != next.Status || old.Wish != next.Wish {
 		return true
 	}
@@ -122,7 +123,7 @@ func concernsAll(old, next *tracking.Run) bool {
 }
 
 // Swapped is called each time this process replaces the run in the record. It notifies the affected members.
-func (m *Member) Swapped(old, next tracking.Run) { m.nudges.add(keysToNudge(old, next)...) }
+func (m *Member) Swapped(old, next runstate.Run) { m.nudges.add(keysToNudge(old, next)...) }
 
 // NudgeAll makes all members reread the record. It implements peer.Relay.
 func (m *Member) NudgeAll() { m.nudges.add(keyNudge) }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -37,10 +37,10 @@ func publishIrreversible(ctx context.Context, backend Backend, started *guard.St
 
 	// No engine sends the nudges for this write, so collect them, and send them below.
 	toNudge := nudges{added: make(chan struct{}, 1)}
-	collectNudges := func(old, next tracking.Run) { toNudge.add(keysToNudge(old, next)...) }
+	collectNudges := func(old, next runstate.Run) { toNudge.add(keysToNudge(old, next)...) }
 	rec := record.New(record.Config{Store: backend.Record(), Log: log, Fleet: &record.Fleet{Swapped: collectNudges}})
 
-	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*tracking.Run, error) {
+	err := rec.Update(ctx, rec.ReadRun, func(v decide.View) (*runstate.Run, error) {
 		v.Now = time.Now().UTC()
 		v.Local.Version = started.Identity.Version
 		if refusal := v.MayMigrate(); refusal != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -89,7 +90,7 @@ func (m *Member) presenceLoop(ctx context.Context) {
 
 		m.refreshPeerReport(ctx)
 		duplicate := m.Record.Contested()
-		m.setPresence(func(p *tracking.Presence) { p.Duplicate = duplicate })
+		m.setPresence(func(p *runstate.Presence) { p.Duplicate = duplicate })
 
 		// An idle control loop would not notice that it may retry a rolled-back release.
 		if retryDue := m.rolledBackRetryDue(); retryDue != retryWasDue {
@@ -121,7 +122,7 @@ func (m *Member) rolledBackRetryDue() bool {
 // checkReadiness calls the Ready hook, stores the result in this member's status, and reports whether it has passed.
 func (m *Member) checkReadiness(ctx context.Context) bool {
 	err := m.Health.Ready(ctx)
-	m.setPresence(func(p *tracking.Presence) {
+	m.setPresence(func(p *runstate.Presence) {
 		p.Unready = err != nil
 		if err == nil || m.notReady == nil { // keep the first error of a series
 			m.notReady = err
@@ -139,7 +140,7 @@ func outdatedNotice(v *decide.View) api.Notice {
 }
 
 // setPresence applies edit to this member's status. If the status changes, it wakes the control loop to publish it.
-func (m *Member) setPresence(edit func(*tracking.Presence)) {
+func (m *Member) setPresence(edit func(*runstate.Presence)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	was := m.presence

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -63,7 +63,7 @@ func TestExcusedReleaseIsRetried(t *testing.T) {
 			policy := api.FeedPolicy{Mode: api.AutoInstall, MinAge: -1, BakeTime: 4 * time.Minute}
 			_, err := f.At("a").Feed().SetPolicy(f.Ctx, policy)
 			must(t, err)
-			f.Until(func(r tracking.Run) bool { return !r.Ended.IsZero() })
+			f.Until(func(r runstate.Run) bool { return !r.Ended.IsZero() })
 			d.down.Store(true)
 			f.Rest(5 * time.Minute)
 			d.down.Store(false)

@@ -14,9 +14,11 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -37,15 +39,15 @@ func status(f *Servers, at string) upgrade.Status {
 }
 
 // forge changes the run as any writer of the record can.
-func forge(f *Servers, edit func(*tracking.Run)) {
+func forge(f *Servers, edit func(*runstate.Run)) {
 	r, record := f.Run(), f.Backend.Handle().Record()
 	r.Rev, r.Fleet.Trail = r.Rev+1, nil
 	edit(&r)
 	value, err := r.Encode()
 	must(f.T, err)
-	_, rev, err := record.Load(f.Ctx, tracking.KeyRun)
+	_, rev, err := record.Load(f.Ctx, runstate.KeyRun)
 	must(f.T, err)
-	_, err = record.Swap(f.Ctx, tracking.KeyRun, rev, value)
+	_, err = record.Swap(f.Ctx, runstate.KeyRun, rev, value)
 	must(f.T, err)
 }
 
@@ -91,7 +93,7 @@ func TestRollbackByArchive(t *testing.T) {
 	scene(t, "after a later release has failed on that member", func(t *testing.T) {
 		f := NewSignedServers(t, func(_ string, c *upgrade.Config) { UnreadyAs(c, "1.3.0", "no licence") }, "a")
 		f.Upgrade("a", "1.1.0")
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		f.Upgrade("a", "1.2.0")
 		f.Replace("1.0.0", "a")
 		f.Begin("a", "1.3.0")
@@ -133,7 +135,7 @@ func TestRollbackByArchive(t *testing.T) {
 			}
 		}, "a", "b")
 		f.Replace("1.0.0", "b")
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		RefusedFor(t, err, reasons.DataNotReadable)
 	})
 	scene(t, "the key of the archive is not trusted any more", func(t *testing.T) {
@@ -154,10 +156,10 @@ func TestRollbackByArchive(t *testing.T) {
 		before := f.Run().Fleet.Target
 		f.Replace("1.3.0", "a")
 		f.Upgrade("a", "1.4.0")
-		forge(f, func(r *tracking.Run) { r.Fleet.Before = before }) // as a leader with an older library sets it
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		forge(f, func(r *runstate.Run) { r.Fleet.Before = before }) // as a leader with an older library sets it
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		wantContains(t, RefusedFor(t, err, reasons.NoPrevious).Message, "older than the binaries on this machine")
-		_, err = f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{To: "1.3.0"})
+		_, err = f.At("a").Rollback(f.Ctx, api.RollbackOptions{To: "1.3.0"})
 		must(t, err)
 		f.Ends(tracking.Finished)
 		f.Have("a 1.3.0")
@@ -183,7 +185,7 @@ func TestForgedRollback(t *testing.T) {
 		scene(t, c.name, func(t *testing.T) {
 			f := NewSignedServers(t, nil, "a")
 			if f.Upgrade("a", "1.3.0"); c.commit {
-				must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+				must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 			}
 			f.Upgrade("a", "1.4.0")
 			f.Replace("1.1.0", "a")
@@ -194,10 +196,10 @@ func TestForgedRollback(t *testing.T) {
 			if f.Terminate("a"); c.migrates { // no engine runs to see it on record
 				must(t, f.At("a").Config.Started.NoWayBack(f.Ctx))
 			}
-			forge(f, func(r *tracking.Run) {
+			forge(f, func(r *runstate.Run) {
 				r.Archive.Version = c.claimed
-				r.Fleet = tracking.FleetState{SetBy: "FORGED", Undone: "1.4.0", Past: []string{"1.1.0", c.claimed, "1.4.0"}}
-				r.Fleet.Target = tracking.Archive{
+				r.Fleet = runstate.FleetState{SetBy: "FORGED", Undone: "1.4.0", Past: []string{"1.1.0", c.claimed, "1.4.0"}}
+				r.Fleet.Target = runstate.Archive{
 					Version: c.claimed, Counter: 99, Digest: string(archive.DigestOf(release)), Size: int64(len(release)),
 				}
 			})
@@ -219,10 +221,10 @@ func TestRejectedRelease(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	scene(t, "is skipped after a rollback that has stopped half-way", func(t *testing.T) {
 		f := twiceUpgraded(t, nil, "a", "b")
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		must(t, err)
-		f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
-		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		f.Until(func(r runstate.Run) bool { return len(r.Turns) > 0 && r.Turns[0].State == tracking.Rejoining })
+		must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{}))
 		f.Rest(5 * time.Second)
 		f.Upgrade("a", "1.3.0")
 		rollBack(f, "a")
@@ -310,7 +312,7 @@ func TestBakeTimeRollsAFleetBack(t *testing.T) {
 		var unready atomic.Bool
 		f := NewSignedServers(t, baking(&unready), "b", "c")
 		f.Upgrade("b", "1.1.0")
-		must(t, f.At("b").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("b").Commit(f.Ctx, api.CommitOptions{}))
 		f.Begin("b", "1.2.0")
 		f.Add("a", "1.0.0")
 		f.Ends(tracking.Finished)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -188,7 +189,7 @@ func TestMembersJoinAndLeave(t *testing.T) {
 		f.Backend.SetAway(true)
 		f.Rest(time.Minute)
 		f.Backend.SetAway(false)
-		f.Until(func(r tracking.Run) bool { return r.Turn("c") == nil })
+		f.Until(func(r runstate.Run) bool { return r.Turn("c") == nil })
 		if stalled := f.Run().Stalled; len(stalled) > 0 {
 			t.Errorf("%v: %v", stalled, f.Run().Log)
 		}
@@ -228,7 +229,7 @@ func TestMinAvailable(t *testing.T) {
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		f.Terminate("e")
-		r := f.Until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.QuorumAtRisk })
+		r := f.Until(func(r runstate.Run) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.QuorumAtRisk })
 		wantContains(t, r.Waiting.Message, "3 of 4 servers would be up while c restarts; 4 are required")
 		if f.Rest(time.Minute); f.Restarts() != "b" {
 			t.Fatal("another one has restarted")
@@ -264,13 +265,13 @@ func TestOperatorNeedsNoPeers(t *testing.T) {
 		}, "a", "b", "c", "d")
 		f.Kill("d")
 		Stage(t, f.At("b"), "1.1.0")
-		c, err := f.At("b").Check(f.Ctx, upgrade.CheckOptions{})
+		c, err := f.At("b").Check(f.Ctx, api.CheckOptions{})
 		must(t, err)
 		wantContains(t, CheckOf(c.Checks, "c", "next-start").Seen, "its settings are gone")
-		if k := CheckOf(c.Checks, "", api.CheckMembers); !c.Ready || k.Severity != upgrade.Warning || k.Result != upgrade.Fail {
+		if k := CheckOf(c.Checks, "", api.CheckMembers); !c.Ready || k.Severity != api.Warning || k.Result != api.Fail {
 			t.Errorf("ready: %v, %+v", c.Ready, k)
 		}
-		p, err := f.At("b").Plan(f.Ctx, upgrade.CheckOptions{})
+		p, err := f.At("b").Plan(f.Ctx, api.CheckOptions{})
 		must(t, err)
 		f.Add("e", "1.0.0") // the plan holds all the same
 		_, err = f.At("b").Start(f.Ctx, upgrade.StartOptions{Plan: p.ID})
@@ -280,7 +281,7 @@ func TestOperatorNeedsNoPeers(t *testing.T) {
 			t.Errorf("c: %+v", m)
 		}
 		f.Rest(5 * time.Minute)
-		must(t, f.At("b").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("b").Commit(f.Ctx, api.CommitOptions{}))
 		f.Rest(2 * time.Second)
 		s, err := f.At("e").Status(f.Ctx)
 		must(t, err)
@@ -292,7 +293,7 @@ func TestOperatorNeedsNoPeers(t *testing.T) {
 }
 
 func TestLostCommits(t *testing.T) {
-	halted := func(r tracking.Run) bool { return r.Fleet.Halted != "" }
+	halted := func(r runstate.Run) bool { return r.Fleet.Halted != "" }
 	scene(t, "nothing is granted until an operator resumes", func(t *testing.T) {
 		f := NewServers(t, func(_ string, c *upgrade.Config) { c.MemberTimeout = 3 * time.Minute }, "a", "b", "c")
 		f.Begin("a", "1.1.0")
@@ -307,7 +308,7 @@ func TestLostCommits(t *testing.T) {
 		if got := f.Restarts(); got != "b c" || s.Waiting.Reason != reasons.CommitsLost || !slices.Contains(s.Actions, "resume") {
 			t.Fatalf("restarts %q, waits for %+v, actions %v", got, s.Waiting, s.Actions)
 		}
-		must(t, f.At("b").Resume(f.Ctx, upgrade.PauseOptions{}))
+		must(t, f.At("b").Resume(f.Ctx, api.PauseOptions{}))
 		f.Ends(tracking.Finished)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})
@@ -320,7 +321,7 @@ func TestLostCommits(t *testing.T) {
 		restore()
 		f.Until(halted)
 		f.Rest(time.Minute)
-		must(t, f.At("a").Resume(f.Ctx, upgrade.PauseOptions{}))
+		must(t, f.At("a").Resume(f.Ctx, api.PauseOptions{}))
 		f.Upgrade("a", "1.2.0")
 		f.Have("a 1.2.0, b 1.2.0, c 1.2.0")
 	})
@@ -328,7 +329,7 @@ func TestLostCommits(t *testing.T) {
 		f := NewServers(t, nil, "a", "b")
 		f.Upgrade("a", "1.1.0")
 		restore := f.Backend.Backup()
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		must(t, err)
 		f.Ends(tracking.Finished)
 		f.Terminate("a") // only their journals know
@@ -339,7 +340,7 @@ func TestLostCommits(t *testing.T) {
 		f.Add("c", "1.0.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
-		must(t, f.At("c").Resume(f.Ctx, upgrade.PauseOptions{}))
+		must(t, f.At("c").Resume(f.Ctx, api.PauseOptions{}))
 		f.Start("b")
 		if f.Rest(time.Minute); halted(f.Run()) {
 			t.Error("a member that was away has found the same loss again")

@@ -29,7 +29,7 @@ func checked(f *Servers, version string, r tracking.Rollout) (ready bool, skippe
 	release := f.Release(version)
 	head, err := archive.ReadHead(bytes.NewReader(release), int64(len(release)))
 	must(f.T, err)
-	report, err := f.At("a").Check(f.Ctx, upgrade.CheckOptions{Head: &head, Rollout: r})
+	report, err := f.At("a").Check(f.Ctx, api.CheckOptions{Head: &head, Rollout: r})
 	must(f.T, err)
 	for _, k := range report.Checks {
 		if k.ID == api.CheckSkipped {
@@ -83,7 +83,7 @@ func TestOneBadMachine(t *testing.T) {
 		f := NewSignedServers(t, distrusting(t, "x", "y", "z"), "a", "b")
 		f.Upgrade("a", "1.1.0")
 		addLate(f, "x", "y", "z")
-		_, err := f.At("x").Stage(f.Ctx, bytes.NewReader(f.Release("1.2.0")), upgrade.StageOptions{Size: -1})
+		_, err := f.At("x").Stage(f.Ctx, bytes.NewReader(f.Release("1.2.0")), api.StageOptions{Size: -1})
 		wantContains(t, RefusedFor(t, err, reasons.UnknownKey).Remedy, "Give the command on a healthy member")
 		passes(f, "1.2.0", tracking.Rollout{}, "x will be skipped: it has not caught up with 1.1.0", "skipped: x is stranded on 1.0.0")
 	})
@@ -91,9 +91,9 @@ func TestOneBadMachine(t *testing.T) {
 		tiertest.Need(t, tiertest.Proof)
 		f := NewSignedServers(t, distrusting(t, "a0", "a1"), "a", "b", "c", "d", "e", "f")
 		f.Upgrade("a", "1.1.0")
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		addLate(f, "a0", "a1")
-		_, err := f.At("a").Stage(f.Ctx, bytes.NewReader(f.Release("1.2.0")), upgrade.StageOptions{Size: -1, FetchByWave: true})
+		_, err := f.At("a").Stage(f.Ctx, bytes.NewReader(f.Release("1.2.0")), api.StageOptions{Size: -1, FetchByWave: true})
 		must(t, err)
 		if m := f.Status("a", "d"); m.Message == nil || *m.Message != "fetches it during the upgrade" {
 			t.Errorf("the status of a member that waits: %+v", m)
@@ -130,7 +130,7 @@ func TestOneBadMachine(t *testing.T) {
 	})
 	scene(t, "staging fails if most members refuse", func(t *testing.T) {
 		f := NewSignedServers(t, distrusting(t, "b", "c"), "a", "b", "c")
-		_, err := f.At("a").Stage(f.Ctx, bytes.NewReader(f.Release("1.1.0")), upgrade.StageOptions{Size: -1})
+		_, err := f.At("a").Stage(f.Ctx, bytes.NewReader(f.Release("1.1.0")), api.StageOptions{Size: -1})
 		RefusedFor(t, err, reasons.UnknownKey)
 	})
 }

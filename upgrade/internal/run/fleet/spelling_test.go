@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
@@ -27,7 +28,7 @@ func TestLeadingV(t *testing.T) {
 				Product: "kvd", Program: "kvd", Version: version, Counter: uint64(Minor(version)), Key: key,
 				Files: map[string][]byte{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": []byte(Script("v" + version))},
 			})
-			_, err := f.At("a").Stage(f.Ctx, bytes.NewReader(packed.Bytes), upgrade.StageOptions{Size: -1})
+			_, err := f.At("a").Stage(f.Ctx, bytes.NewReader(packed.Bytes), api.StageOptions{Size: -1})
 			must(t, err)
 			start(f, "a", upgrade.StartOptions{})
 			f.Ends(tracking.Finished)

@@ -5,9 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -15,7 +17,7 @@ import (
 func pauseAtCanary(f *Servers, version string) string {
 	f.Stage("a", version)
 	start(f, "a", upgrade.StartOptions{PauseAfter: 1})
-	return f.Until(func(r tracking.Run) bool { return r.Wish == tracking.Pause }).LastMember
+	return f.Until(func(r runstate.Run) bool { return r.Wish == tracking.Pause }).LastMember
 }
 
 // unreadyAs makes the Ready hook of version fail while unready is set.
@@ -60,14 +62,14 @@ func TestRollbackTarget(t *testing.T) {
 	scene(t, "is older than a commit of new images", func(t *testing.T) {
 		f := twiceUpgraded(t, nil, "a")
 		f.Replace("1.3.0", "a")
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		f.Upgrade("a", "1.4.0")
 		goesTo(f, "1.3.0")
 	})
 	scene(t, "after the canary of a cancelled run has rejoined", func(t *testing.T) {
 		f := twiceUpgraded(t, nil, "a", "b")
 		canary := pauseAtCanary(f, "1.3.0")
-		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{}))
 		f.Rest(time.Second)
 		f.Stage("a", "1.4.0")
 		f.Terminate(canary)
@@ -79,7 +81,7 @@ func TestRollbackTarget(t *testing.T) {
 		f := twiceUpgraded(t, nil, "a", "b")
 		rollBack(f, "a")
 		pauseAtCanary(f, "1.2.0")
-		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
+		must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{}))
 		f.Add("d", "1.2.0")
 		if f.Rest(20 * time.Second); f.Machine("d").Installed() != "1.1.0" {
 			t.Error("a new machine stays on the rejected release")
@@ -89,11 +91,11 @@ func TestRollbackTarget(t *testing.T) {
 		var unready atomic.Bool
 		f := twiceUpgraded(t, unreadyAs("1.1.0", &unready), "a", "b")
 		unready.Store(true)
-		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
+		_, err := f.At("a").Rollback(f.Ctx, api.RollbackOptions{})
 		must(t, err)
 		f.Ends(tracking.Failed)
-		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Unstage(f.Ctx, api.UnstageOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		f.Upgrade("a", "1.3.0")
 		goesTo(f, "1.2.0")
 	})

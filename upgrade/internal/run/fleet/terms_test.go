@@ -9,15 +9,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // upgradeWith brings the fleet to version with the options o.
-func upgradeWith(f *Servers, version string, o upgrade.StartOptions) tracking.Run {
+func upgradeWith(f *Servers, version string, o upgrade.StartOptions) runstate.Run {
 	f.T.Helper()
 	f.Stage("a", version)
 	start(f, "a", o)
@@ -60,11 +62,11 @@ func TestLateMemberSharesTheBakeTime(t *testing.T) {
 	for name, end := range map[string]func(*Servers){
 		"but not after its end": func(f *Servers) { f.Rest(bakeTime) },
 		"but not after a commit": func(f *Servers) {
-			must(f.T, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+			must(f.T, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 			f.Stage("a", "1.2.0") // the record no longer shows the commit
 		},
 		"but not that of an earlier run": func(f *Servers) { // as if an older library had finished a later run
-			forge(f, func(r *tracking.Run) { r.Fleet.SetBy = "LATER" })
+			forge(f, func(r *runstate.Run) { r.Fleet.SetBy = "LATER" })
 		},
 	} {
 		scene(t, name, func(t *testing.T) {
@@ -99,7 +101,7 @@ func TestLimitsHoldBackMembersThatServe(t *testing.T) {
 		scene(t, fmt.Sprintf("%+v, outdated: %v", c.rollout, c.commit), func(t *testing.T) {
 			f := NewServers(t, zoned, "a", "b")
 			if upgradeWith(f, "1.1.0", upgrade.StartOptions{Rollout: c.rollout}); c.commit {
-				must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+				must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 			}
 			if got := fmt.Sprint(addLate(f, late...)); got != c.first {
 				t.Errorf("%s have restarted first, want %s", got, c.first)
@@ -152,13 +154,13 @@ func TestOutdatedMemberDoesNotWaitForAnUpgrade(t *testing.T) {
 	scene(t, "that is paused", func(t *testing.T) {
 		f := NewSignedServers(t, nil, "a", "b", "c")
 		f.Upgrade("a", "1.1.0")
-		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
+		must(t, f.At("a").Commit(f.Ctx, api.CommitOptions{}))
 		pauseAtCanary(f, "1.2.0")
 		f.Add("late", "1.0.0")
 		f.Rest(10 * time.Second)
 		f.Have("a 1.2.0, b 1.1.0, c 1.1.0, late 1.1.0")
 		must(t, f.At("late").Healthy(context.Background()))
-		must(t, f.At("a").Resume(f.Ctx, upgrade.PauseOptions{}))
+		must(t, f.At("a").Resume(f.Ctx, api.PauseOptions{}))
 		f.Ends(tracking.Finished)
 		f.Have("a 1.2.0, b 1.2.0, c 1.2.0, late 1.2.0")
 	})

@@ -11,15 +11,16 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/oldfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // Others tracks the old processes that existed when this process started. No more can appear while it serves.
@@ -130,7 +131,7 @@ func recordLostWork(ctx context.Context, rec *record.Record, member, restart, te
 	}
 	run, err := rec.Run(ctx)
 	if err == nil && run.ID != "" {
-		_, err = rec.EditRun(ctx, run.ID, func(r *tracking.Run) bool {
+		_, err = rec.EditRun(ctx, run.ID, func(r *runstate.Run) bool {
 			r.Add(time.Now().UTC(), member, decide.LineCut, text)
 			return true
 		})
@@ -169,7 +170,7 @@ func (o *Others) toStop(onTrial bool) []api.OldProcess {
 
 // On returns the old processes of the member id. Those of a fleet member that does not answer may still run, so its
 // last report counts until it is evicted.
-func (o *Others) On(id string, v *decide.View, answers map[string]api.PeerReport) []api.OldProcess {
+func (o *Others) On(id string, v *decide.View, answers map[string]peerapi.Report) []api.OldProcess {
 	if id == v.Self {
 		return o.Running()
 	}
@@ -182,7 +183,7 @@ func (o *Others) On(id string, v *decide.View, answers map[string]api.PeerReport
 
 // RefuseCommit returns a refusal if a process from before a hand-over still runs on any member. The upgrade must not be
 // made final while an old version may use the data.
-func (o *Others) RefuseCommit(v *decide.View, answers map[string]api.PeerReport) error {
+func (o *Others) RefuseCommit(v *decide.View, answers map[string]peerapi.Report) error {
 	for _, m := range v.Members {
 		if running := o.On(string(m.ID), v, answers); len(running) > 0 {
 			p := running[0]

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/oldfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 func TestObsolete(t *testing.T) {
@@ -74,7 +75,7 @@ func TestOnlyLockedFilesCount(t *testing.T) {
 	if got := others.Running(); len(got) != 0 || others.RefuseCommit(&v, nil) != nil {
 		t.Errorf("running after the exit: %+v", got)
 	}
-	answers := map[string]api.PeerReport{"m2": {Old: []api.OldProcess{live.OldProcess}}}
+	answers := map[string]peerapi.Report{"m2": {Old: []api.OldProcess{live.OldProcess}}}
 	if err := others.RefuseCommit(&v, answers); err == nil || !strings.Contains(err.Error(), "on m2 as process 4") {
 		t.Errorf("with an old process on another member: %v", err)
 	}

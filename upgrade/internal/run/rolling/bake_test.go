@@ -87,7 +87,7 @@ func TestRestartInABakeTime(t *testing.T) {
 	})
 	InBubble(t, "the hook cannot be skipped", func(t *testing.T) {
 		f, _ := baking(t)
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Skip: []string{api.CheckNextStart}})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Skip: []string{api.CheckNextStart}})
 		RefusedFor(t, err, reasons.Baking)
 	})
 }

@@ -51,28 +51,28 @@ func TestLostCapabilities(t *testing.T) {
 
 	withCapability(t, "a new package", user, func(t *testing.T, f packages) {
 		f.install("1.1.0")
-		f.wantSetcap(RefusedFor(t, f.request(RestartOptions{}), reasons.PrerequisiteFailed).Remedy, lowPorts, "m1")
+		f.wantSetcap(RefusedFor(t, f.request(api.RestartOptions{}), reasons.PrerequisiteFailed).Remedy, lowPorts, "m1")
 
 		f.setcap(lowPorts, "m1", "m3")
-		f.wantSetcap(f.refused(RestartOptions{}, reasons.PrerequisiteFailed, lost).Remedy, lowPorts, "m2")
+		f.wantSetcap(f.refused(api.RestartOptions{}, reasons.PrerequisiteFailed, lost).Remedy, lowPorts, "m2")
 		wantOrder(f.Cluster, "")
 
 		f.setcap(lowPorts, "m2")
-		f.restart(RestartOptions{}, "", "restarted 3 of 3")
+		f.restart(api.RestartOptions{}, "", "restarted 3 of 3")
 	})
 	withCapability(t, "the same package again", user, func(t *testing.T, f packages) {
 		f.install("1.0.0", "m2")
-		f.refused(RestartOptions{}, reasons.PrerequisiteFailed, lost)
+		f.refused(api.RestartOptions{}, reasons.PrerequisiteFailed, lost)
 	})
 	withCapability(t, "a plain restart", user, func(t *testing.T, f packages) {
 		f.setcap("cap_net_bind_service=p", "m2")
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Members: []string{"m2"}})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Members: []string{"m2"}})
 		f.wantSetcap(RefusedFor(t, err, reasons.PrerequisiteFailed).Remedy, lowPorts, "m2")
 	})
 	withCapability(t, "an upgrade", user, func(t *testing.T, f packages) {
 		f.reboot("", "m1", "m2", "m3")
 		f.setcap("cap_net_raw=ep", "m1")
-		report, err := f.At("m1").Check(f.Ctx, CheckOptions{})
+		report, err := f.At("m1").Check(f.Ctx, api.CheckOptions{})
 		f.Must(err)
 
 		var fixes string
@@ -85,7 +85,7 @@ func TestLostCapabilities(t *testing.T) {
 	})
 	withCapability(t, "dropped on purpose", user, func(t *testing.T, f packages) {
 		f.install("1.1.0")
-		f.restart(RestartOptions{Skip: []string{api.CheckNextStart}}, "", "restarted 3 of 3")
+		f.restart(api.RestartOptions{Skip: []string{api.CheckNextStart}}, "", "restarted 3 of 3")
 	})
 
 	for name, start := range map[string]startup.Privileges{
@@ -94,7 +94,7 @@ func TestLostCapabilities(t *testing.T) {
 	} {
 		withCapability(t, name, start, func(t *testing.T, f packages) {
 			f.install("1.1.0")
-			f.restart(RestartOptions{}, "", "restarted 3 of 3")
+			f.restart(api.RestartOptions{}, "", "restarted 3 of 3")
 		})
 	}
 }

@@ -26,7 +26,7 @@ func TestLaterMemberRefusesTheRestart(t *testing.T) {
 
 	InBubble(t, "in a cluster", func(t *testing.T) {
 		f, run := three(t, breakM3)
-		_, err := f.At("m1").Restart(t.Context(), RestartOptions{})
+		_, err := f.At("m1").Restart(t.Context(), api.RestartOptions{})
 		no := RefusedFor(t, err, reasons.PrerequisiteFailed)
 		if no.Member != "m3" || !strings.Contains(no.Message, "app.conf:3") || run().Restart != nil {
 			t.Errorf("got %v, and the restart %+v", no, run().Restart)
@@ -39,7 +39,7 @@ func TestLaterMemberRefusesTheRestart(t *testing.T) {
 			}
 		}, "a", "b", "c")
 		time.Sleep(time.Minute)
-		_, err := fleet.At("a").Restart(t.Context(), RestartOptions{})
+		_, err := fleet.At("a").Restart(t.Context(), api.RestartOptions{})
 		if no := RefusedFor(t, err, reasons.PrerequisiteFailed); no.Member != "c" {
 			t.Errorf("got %v, want a refusal by c", no)
 		}
@@ -51,7 +51,7 @@ func TestLaterMemberRefusesTheRestart(t *testing.T) {
 	})
 	InBubble(t, "nor if the check is skipped", func(t *testing.T) {
 		f, run := three(t, breakM3)
-		_, err := f.At("m1").Restart(t.Context(), RestartOptions{Skip: []string{api.CheckNextStart}})
+		_, err := f.At("m1").Restart(t.Context(), api.RestartOptions{Skip: []string{api.CheckNextStart}})
 		f.Must(err)
 		ends(t, run, "", "3 of 3")
 	})

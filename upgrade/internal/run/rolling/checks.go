@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 const bySupervisor = "restart the members through your supervisor, one at a time"
@@ -169,7 +170,7 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, want *tracking
 
 // checkSelfCanStartAgain returns a refusal unless this member, whose report is own, can start again in the restart
 // want. *file holds an earlier inspection of the installed binary, or is zero, and may be updated.
-func (r *Restarter) checkSelfCanStartAgain(ctx context.Context, want *tracking.Restart, own *api.PeerReport,
+func (r *Restarter) checkSelfCanStartAgain(ctx context.Context, want *tracking.Restart, own *peerapi.Report,
 	file *decide.InstalledFile) (err error) {
 	// A drained member may be rebooted, so its file must be able to start.
 	if want.Drain && !slices.Contains(want.Overrides, api.CheckNextStart) {
@@ -193,7 +194,7 @@ func (r *Restarter) checkSelfCanStartAgain(ctx context.Context, want *tracking.R
 }
 
 // checkStartable returns a refusal unless this member, whose report is own, could start again.
-func (r *Restarter) checkStartable(ctx context.Context, want *tracking.Restart, own *api.PeerReport) error {
+func (r *Restarter) checkStartable(ctx context.Context, want *tracking.Restart, own *peerapi.Report) error {
 	skip := want.Overrides
 	if want.Drain {
 		// The server does not restart itself, so restart-method checks only the files of its next start.
@@ -228,7 +229,7 @@ func (r *Restarter) checkStartable(ctx context.Context, want *tracking.Restart, 
 
 // checkReport returns a refusal if a member's report rules out a rolling restart. restarts is whether that member would
 // be restarted.
-func (r *Restarter) checkReport(report *api.PeerReport, restarts bool, want *tracking.Restart) error {
+func (r *Restarter) checkReport(report *peerapi.Report, restarts bool, want *tracking.Restart) error {
 	if features.TooOld(features.LibraryOf(report.Features...)) {
 		return decide.RefuseOlderLibrary(report.Member, report.Version, "or "+bySupervisor)
 	}
@@ -258,7 +259,7 @@ func (r *Restarter) checkReport(report *api.PeerReport, restarts bool, want *tra
 }
 
 // refuseMember returns a refusal about the member that sent report. text follows the member's ID in the message.
-func refuseMember(report *api.PeerReport, kind api.Kind, reason, text, remedy string) error {
+func refuseMember(report *peerapi.Report, kind api.Kind, reason, text, remedy string) error {
 	return &api.Refusal{
 		Kind:    kind,
 		Reason:  reason,
@@ -270,7 +271,7 @@ func refuseMember(report *api.PeerReport, kind api.Kind, reason, text, remedy st
 
 // checkBakeTime returns a refusal if the member is in a bake time that rules out the restart. restarts is whether that
 // member would be restarted.
-func checkBakeTime(report *api.PeerReport, restarts bool, want *tracking.Restart) error {
+func checkBakeTime(report *peerapi.Report, restarts bool, want *tracking.Restart) error {
 	bake := report.Bake
 	if bake == nil || bake.Until.IsZero() {
 		return nil

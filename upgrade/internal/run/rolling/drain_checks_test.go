@@ -19,8 +19,8 @@ func TestDrainBesideOlderLibrary(t *testing.T) {
 		f, _ := three(t, func(c *Config) { c.PeerClient.Transport = OlderLibraryWire{RoundTripper: c.PeerClient.Transport} })
 
 		const advice = "install a release built with 0.7.0 first"
-		wantRefusal(t, f.At("m1").Drain(f.Ctx, DrainOptions{}), reasons.EarlierVersion, advice)
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{})
+		wantRefusal(t, f.At("m1").Drain(f.Ctx, api.DrainOptions{}), reasons.EarlierVersion, advice)
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{})
 		wantRefusal(t, err, reasons.EarlierVersion, advice)
 	})
 }
@@ -29,8 +29,8 @@ func TestDrainChecksTheFile(t *testing.T) {
 	withPackages(t, "a package that crashes", nil, func(t *testing.T, f packages) {
 		f.Machines["m2"].ReplaceFile("kvd", strings.Replace(Script("1.1.0"), "exit 0", "exit 2", 1))
 
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.PrerequisiteFailed, "exit status 2")
-		f.Must(askToDrain(f.At("m2"), DrainOptions{Skip: []string{api.CheckNextStart}}, time.Minute))
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.PrerequisiteFailed, "exit status 2")
+		f.Must(askToDrain(f.At("m2"), api.DrainOptions{Skip: []string{api.CheckNextStart}}, time.Minute))
 	})
 
 	withPackages(t, "a package that works", nil, func(t *testing.T, f packages) {
@@ -45,7 +45,7 @@ func TestDrainChecksTheFile(t *testing.T) {
 		f, _ := three(t, nil)
 		f.Must(os.Remove(f.Machines["m2"].Path))
 
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.PrerequisiteFailed, "is missing")
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.PrerequisiteFailed, "is missing")
 	})
 }
 
@@ -55,7 +55,7 @@ func TestDrainInABakeTime(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) { c.BakeTime = 20 * time.Minute }, "m1")
 		f.MustUpgrade("1.1.0")
 		time.Sleep(time.Minute)
-		f.Must(askToDrain(f.At("m1"), DrainOptions{AllowOutage: true}, time.Minute))
+		f.Must(askToDrain(f.At("m1"), api.DrainOptions{AllowOutage: true}, time.Minute))
 		return f
 	}
 
@@ -80,7 +80,7 @@ func TestDrainInABakeTime(t *testing.T) {
 
 	InBubble(t, "after a cancellation they count again", func(t *testing.T) {
 		f := drainedInBakeTime(t)
-		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+		f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{}))
 
 		if got := versionAfterCrashes(f); got != "1.0.0" {
 			t.Errorf("still runs %s", got)
@@ -106,9 +106,9 @@ func TestDrainChecksStartupFiles(t *testing.T) {
 	InBubble(t, "a file that would stop the next start refuses the drain", func(t *testing.T) {
 		f, run := three(t, badKey)
 
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.PrerequisiteFailed,
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.PrerequisiteFailed,
 			"does not match", "--skip-check next-start")
-		wantRefusal(t, askToDrain(f.At("m1"), DrainOptions{Member: "m2"}, time.Minute), reasons.RestartFailed,
+		wantRefusal(t, askToDrain(f.At("m1"), api.DrainOptions{Member: "m2"}, time.Minute), reasons.RestartFailed,
 			"does not match")
 		wantHolder(t, run, "")
 	})
@@ -116,7 +116,7 @@ func TestDrainChecksStartupFiles(t *testing.T) {
 	for _, id := range []string{api.CheckNextStart, "restart-method"} {
 		InBubble(t, "skipping "+id+" lets the machine reboot", func(t *testing.T) {
 			f, _ := three(t, badKey)
-			f.Must(askToDrain(f.At("m2"), DrainOptions{Skip: []string{id}}, time.Minute))
+			f.Must(askToDrain(f.At("m2"), api.DrainOptions{Skip: []string{id}}, time.Minute))
 		})
 	}
 

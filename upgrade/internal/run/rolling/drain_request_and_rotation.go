@@ -8,12 +8,14 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // This file has the parts of a drain: a turn in which someone else stops the process.
@@ -38,7 +40,7 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 	want.Drain = true
 
 	var begins bool
-	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		begins = !v.Drains(member)
 		if begins {
 			// The first request only begins the drain.
@@ -61,7 +63,7 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 
 // reserveDrainedAbsence handles a repeated request to drain member. It returns the run that reserves the member's
 // absence, if the member is out of rotation and the cluster can spare it.
-func (r *Restarter) reserveDrainedAbsence(ctx context.Context, v *decide.View, member string) (*tracking.Run, error) {
+func (r *Restarter) reserveDrainedAbsence(ctx context.Context, v *decide.View, member string) (*runstate.Run, error) {
 	if witnesses := v.DrainWitnesses(member); len(witnesses) > 0 {
 		r.c.Confirm(ctx, v, witnesses)
 	}
@@ -73,7 +75,7 @@ func (r *Restarter) reserveDrainedAbsence(ctx context.Context, v *decide.View, m
 
 // beginDrain checks the members, and returns the run with the drain want in progress.
 func (r *Restarter) beginDrain(ctx context.Context, v decide.View, want tracking.Restart,
-	follows string) (*tracking.Run, error) {
+	follows string) (*runstate.Run, error) {
 	next, err := v.BeginDrain(want, follows)
 	if err != nil {
 		return nil, err
@@ -86,7 +88,7 @@ func (r *Restarter) beginDrain(ctx context.Context, v decide.View, want tracking
 // withdrawDrain ends the drain of member, unless there is none or its absence is reserved.
 func (r *Restarter) withdrawDrain(ctx context.Context, member string) error {
 	defer r.c.Record.Wake()
-	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
+	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*runstate.Run, error) {
 		if !v.Drains(member) || v.Holder() != "" {
 			return nil, nil
 		}
@@ -99,7 +101,7 @@ func (r *Restarter) withdrawDrain(ctx context.Context, member string) error {
 
 // checkFile returns a refusal if the file of this member, whose report is own, would not start after a reboot. The file
 // need not be the running binary, since a patch may have installed a package.
-func (r *Restarter) checkFile(ctx context.Context, own *api.PeerReport) error {
+func (r *Restarter) checkFile(ctx context.Context, own *peerapi.Report) error {
 	fault := r.fileFault(ctx, own)
 	if fault == "" {
 		return nil
@@ -111,7 +113,7 @@ func (r *Restarter) checkFile(ctx context.Context, own *api.PeerReport) error {
 }
 
 // fileFault returns why the file at this member's path would not start, as a phrase to follow that path, or "".
-func (r *Restarter) fileFault(ctx context.Context, own *api.PeerReport) string {
+func (r *Restarter) fileFault(ctx context.Context, own *peerapi.Report) string {
 	if own.AtPath == api.AtPathNone {
 		return "is missing"
 	}
@@ -169,7 +171,7 @@ func (r *Restarter) recordDrained(ctx context.Context, v decide.View) error {
 	r.noteCutJobs(ctx, r.overruled)
 	r.overruled = ""
 
-	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(fresh decide.View) (*tracking.Run, error) {
+	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(fresh decide.View) (*runstate.Run, error) {
 		// ReadRun supplies only the run.
 		fresh.Now = time.Now().UTC()
 		fresh.Local = v.Local

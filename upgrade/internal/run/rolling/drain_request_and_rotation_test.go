@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -19,7 +20,7 @@ import (
 )
 
 // askToDrain repeats the request as the command does, and returns the first final answer, or the last one within limit.
-func askToDrain(p *Proc, opt DrainOptions, limit time.Duration) error {
+func askToDrain(p *Proc, opt api.DrainOptions, limit time.Duration) error {
 	deadline := time.Now().Add(limit)
 	for {
 		err := p.Drain(p.Ctx, opt)
@@ -32,7 +33,7 @@ func askToDrain(p *Proc, opt DrainOptions, limit time.Duration) error {
 
 func mustDrain(t *testing.T, p *Proc) {
 	t.Helper()
-	if err := askToDrain(p, DrainOptions{}, time.Minute); err != nil {
+	if err := askToDrain(p, api.DrainOptions{}, time.Minute); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -59,7 +60,7 @@ func wantRefusal(t *testing.T, err error, reason string, texts ...string) {
 	}
 }
 
-func wantHolder(t *testing.T, run func() tracking.Run, want string) {
+func wantHolder(t *testing.T, run func() runstate.Run, want string) {
 	t.Helper()
 	if r := run().Restart; situation.Holder(r) != want {
 		t.Fatalf("want the holder %q, got %+v", want, r)
@@ -97,7 +98,7 @@ func TestDrain(t *testing.T) {
 		for id := range f.Machines {
 			all.Go(func() {
 				p := f.At(id)
-				if err := askToDrain(p, DrainOptions{}, time.Hour); err != nil {
+				if err := askToDrain(p, api.DrainOptions{}, time.Hour); err != nil {
 					t.Errorf("%s: %v", id, err)
 					return
 				}
@@ -144,7 +145,8 @@ func TestDrain(t *testing.T) {
 			}
 		})
 
-		wantRefusal(t, askToDrain(f.At("m2"), DrainOptions{}, 2*time.Minute), reasons.DrainPending, "m2 is busy: a backup")
+		wantRefusal(t, askToDrain(f.At("m2"), api.DrainOptions{}, 2*time.Minute), reasons.DrainPending,
+			"m2 is busy: a backup")
 		busy.Store(false)
 		mustDrain(t, f.At("m2"))
 	})
@@ -176,7 +178,7 @@ func TestDrain(t *testing.T) {
 		f, run := three(t, nil)
 		f.Once(inState("m2", tracking.Prepared), func() { f.Sim.SetHealthy("m2", false) })
 
-		f.Must(askToDrain(f.At("m1"), DrainOptions{Member: "m2"}, 20*time.Second))
+		f.Must(askToDrain(f.At("m1"), api.DrainOptions{Member: "m2"}, 20*time.Second))
 		reboot(f, "m2", 20*time.Second)
 		ends(t, run, "", "back in service")
 	})
@@ -186,14 +188,14 @@ func TestDrain(t *testing.T) {
 		c.With("m2", func(r *Replica) { r.Stalled = true })
 		c.After(time.Second)
 
-		wantRefusal(t, askToDrain(c.At("m3"), DrainOptions{}, 20*time.Second), reasons.DrainPending, "m2 has stopped applying")
-		c.Must(askToDrain(c.At("m1"), DrainOptions{Member: "m2"}, time.Minute))
+		wantRefusal(t, askToDrain(c.At("m3"), api.DrainOptions{}, 20*time.Second), reasons.DrainPending, "m2 has stopped applying")
+		c.Must(askToDrain(c.At("m1"), api.DrainOptions{Member: "m2"}, time.Minute))
 	})
 
 	InBubble(t, "a member that the record does not know", func(t *testing.T) {
 		f, _ := three(t, nil)
 		mustDrain(t, f.At("m2"))
-		wantRefusal(t, f.At("m1").Drain(f.Ctx, DrainOptions{Member: "m9"}), reasons.NoSuchMember, "m1 m2 m3")
+		wantRefusal(t, f.At("m1").Drain(f.Ctx, api.DrainOptions{Member: "m9"}), reasons.NoSuchMember, "m1 m2 m3")
 	})
 
 	for _, c := range []struct {
@@ -205,9 +207,9 @@ func TestDrain(t *testing.T) {
 	} {
 		InBubble(t, "an outage must be allowed: "+c.reason, func(t *testing.T) {
 			f := NewCluster(t, c.members...)
-			wantRefusal(t, askToDrain(f.At("m1"), DrainOptions{}, time.Minute), c.reason, "--allow-outage")
+			wantRefusal(t, askToDrain(f.At("m1"), api.DrainOptions{}, time.Minute), c.reason, "--allow-outage")
 
-			f.Must(askToDrain(f.At("m1"), DrainOptions{AllowOutage: true}, time.Minute))
+			f.Must(askToDrain(f.At("m1"), api.DrainOptions{AllowOutage: true}, time.Minute))
 			reboot(f, "m1", 20*time.Second)
 			ends(t, f.Machines["m1"].Run, "", "back in service")
 		})
@@ -231,7 +233,7 @@ func TestDrainWaitsForOthers(t *testing.T) {
 	moments := map[string]func(t *testing.T, f *Cluster){
 		"from the start": func(*testing.T, *Cluster) {},
 		"at the last moment": func(t *testing.T, f *Cluster) {
-			wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending)
+			wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.DrainPending)
 			f.Must(f.At("m2").Until(f.Ctx, inState("m2", tracking.Prepared)))
 		},
 		"when the command is repeated": func(t *testing.T, f *Cluster) { mustDrain(t, f.At("m2")) },
@@ -245,7 +247,7 @@ func TestDrainWaitsForOthers(t *testing.T) {
 				do(f)
 				synctest.Wait()
 
-				wantRefusal(t, askToDrain(f.At("m2"), DrainOptions{}, 2*time.Minute), reasons.DrainPending, "m3")
+				wantRefusal(t, askToDrain(f.At("m2"), api.DrainOptions{}, 2*time.Minute), reasons.DrainPending, "m3")
 			})
 		}
 	}
@@ -257,7 +259,7 @@ func TestDrainWaitsForOthers(t *testing.T) {
 			}
 		})
 
-		wantRefusal(t, askToDrain(f.At("m2"), DrainOptions{}, time.Minute), reasons.DrainPending, "m3 is not ready")
+		wantRefusal(t, askToDrain(f.At("m2"), api.DrainOptions{}, time.Minute), reasons.DrainPending, "m3 is not ready")
 		mustDrain(t, f.At("m3"))
 	})
 
@@ -265,14 +267,14 @@ func TestDrainWaitsForOthers(t *testing.T) {
 		f, _ := three(t, nil)
 		f.Sim.SetHealthy("m3", false)
 
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending, "m3")
-		f.Must(askToDrain(f.At("m1"), DrainOptions{Member: "m3"}, 5*time.Second))
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.DrainPending, "m3")
+		f.Must(askToDrain(f.At("m1"), api.DrainOptions{Member: "m3"}, 5*time.Second))
 	})
 
 	InBubble(t, "a run", func(t *testing.T) {
 		f, run := three(t, nil)
 		f.Start("m1", StartOptions{})
-		wantRefusal(t, f.At("m1").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending, "run "+run().ID)
+		wantRefusal(t, f.At("m1").Drain(f.Ctx, api.DrainOptions{}), reasons.DrainPending, "run "+run().ID)
 
 		f.Ends()
 		f.Rest()
@@ -286,7 +288,7 @@ func TestDrainWaitsForOthers(t *testing.T) {
 
 		_, err := f.At("m1").Start(f.Ctx, StartOptions{})
 		wantRefusal(t, err, reasons.RestartInProgress, "drain of m2", "cancel")
-		_, err = f.At("m1").Restart(f.Ctx, RestartOptions{Members: []string{"m2"}})
+		_, err = f.At("m1").Restart(f.Ctx, api.RestartOptions{Members: []string{"m2"}})
 		wantRefusal(t, err, reasons.RestartInProgress, "drain of m2")
 	})
 }
@@ -294,7 +296,7 @@ func TestDrainWaitsForOthers(t *testing.T) {
 func TestDrainWithoutCaller(t *testing.T) {
 	InBubble(t, "a caller that has gone away leaves no reservation", func(t *testing.T) {
 		f, run := three(t, nil)
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending)
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.DrainPending)
 		f.Rest()
 		if state := run().Restart.Turn.State; state != tracking.Prepared {
 			t.Errorf("the turn is %s", state)
@@ -309,20 +311,20 @@ func TestDrainWithoutCaller(t *testing.T) {
 
 	InBubble(t, "a withdrawal lets the next drain go on, and leaves a reservation alone", func(t *testing.T) {
 		f, run := three(t, nil)
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending)
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.DrainPending)
 		f.Rest()
 
-		f.Must(f.At("m2").Drain(f.Ctx, DrainOptions{Withdraw: true}))
-		f.Must(askToDrain(f.At("m3"), DrainOptions{Follows: "none"}, 5*time.Second))
+		f.Must(f.At("m2").Drain(f.Ctx, api.DrainOptions{Withdraw: true}))
+		f.Must(askToDrain(f.At("m3"), api.DrainOptions{Follows: "none"}, 5*time.Second))
 		f.Must(f.At("m2").Healthy(f.Ctx))
 
-		f.Must(f.At("m3").Drain(f.Ctx, DrainOptions{Withdraw: true}))
+		f.Must(f.At("m3").Drain(f.Ctx, api.DrainOptions{Withdraw: true}))
 		wantHolder(t, run, "m3")
 	})
 
 	InBubble(t, "a member that restarts before its reservation is drained again", func(t *testing.T) {
 		f, _ := three(t, nil)
-		opt := DrainOptions{Member: "m2"}
+		opt := api.DrainOptions{Member: "m2"}
 		wantRefusal(t, f.At("m1").Drain(f.Ctx, opt), reasons.DrainPending)
 		f.Rest()
 
@@ -382,7 +384,7 @@ func TestReservation(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		wantHolder(t, run, "m2")
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending, "has yet to stay healthy")
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.DrainPending, "has yet to stay healthy")
 
 		broken.Store(false)
 		ends(t, run, "", "back in service")
@@ -401,14 +403,14 @@ func TestReservation(t *testing.T) {
 		f, run := three(t, nil)
 		mustDrain(t, f.At("m2"))
 
-		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{By: "bob"}))
+		f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{By: "bob"}))
 		cancelled := ends(t, run, reasons.Cancelled, "m2 returns to service, but may still stop")
 		f.Must(f.At("m2").Healthy(f.Ctx))
 
-		wantRefusal(t, f.At("m3").Drain(f.Ctx, DrainOptions{}), reasons.Cancelled, "cancelled by bob")
+		wantRefusal(t, f.At("m3").Drain(f.Ctx, api.DrainOptions{}), reasons.Cancelled, "cancelled by bob")
 		time.Sleep(time.Hour)
-		wantRefusal(t, f.At("m3").Drain(f.Ctx, DrainOptions{Follows: "none"}), reasons.Cancelled)
-		f.Must(askToDrain(f.At("m3"), DrainOptions{Follows: cancelled.ID}, time.Minute))
+		wantRefusal(t, f.At("m3").Drain(f.Ctx, api.DrainOptions{Follows: "none"}), reasons.Cancelled)
+		f.Must(askToDrain(f.At("m3"), api.DrainOptions{Follows: cancelled.ID}, time.Minute))
 	})
 
 	InBubble(t, "a member that could not start again is not drained", func(t *testing.T) {
@@ -418,8 +420,8 @@ func TestReservation(t *testing.T) {
 			}
 		})
 
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.PrerequisiteFailed, "bad port")
-		wantRefusal(t, askToDrain(f.At("m1"), DrainOptions{Member: "m2"}, time.Minute), reasons.RestartFailed, "bad port")
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.PrerequisiteFailed, "bad port")
+		wantRefusal(t, askToDrain(f.At("m1"), api.DrainOptions{Member: "m2"}, time.Minute), reasons.RestartFailed, "bad port")
 		wantHolder(t, run, "")
 		f.Must(f.At("m2").Healthy(f.Ctx))
 	})
@@ -431,24 +433,24 @@ func TestDrainAndRollback(t *testing.T) {
 		mustDrain(t, f.At("m2"))
 
 		for _, at := range []string{"m1", "m2"} {
-			_, err := f.At(at).Rollback(f.Ctx, RollbackOptions{})
+			_, err := f.At(at).Rollback(f.Ctx, api.RollbackOptions{})
 			wantRefusal(t, err, reasons.Drained, "m2 is drained", "cancel")
 		}
 		wantHolder(t, f.Machines["m1"].Run, "m2")
 
 		reboot(f, "m2", 10*time.Second)
-		wantRefusal(t, askToDrain(f.At("m3"), DrainOptions{}, time.Minute), reasons.DrainPending, "rollback")
+		wantRefusal(t, askToDrain(f.At("m3"), api.DrainOptions{}, time.Minute), reasons.DrainPending, "rollback")
 		f.MustRollBackTo("1.0.0")
 		mustDrain(t, f.At("m3"))
 	})
 
 	InBubble(t, "a rollback withdraws a drain without a reservation", func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
-		wantRefusal(t, f.At("m2").Drain(f.Ctx, DrainOptions{}), reasons.DrainPending)
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.DrainPending)
 		f.Rest()
 
 		f.MustRollBackTo("1.0.0")
-		f.Must(askToDrain(f.At("m2"), DrainOptions{Follows: "none"}, time.Minute))
+		f.Must(askToDrain(f.At("m2"), api.DrainOptions{Follows: "none"}, time.Minute))
 	})
 
 	for name, stop := range map[string]func(*Cluster){
@@ -460,7 +462,7 @@ func TestDrainAndRollback(t *testing.T) {
 			mustDrain(t, f.At("m2"))
 			stop(f)
 
-			r := f.RollsBack("m3", RollbackOptions{})
+			r := f.RollsBack("m3", api.RollbackOptions{})
 			if got := f.Versions(); got != "m1 1.0.0, m2 1.1.0, m3 1.0.0, m4 1.0.0, m5 1.0.0" || f.Leader() == "m2" {
 				t.Fatalf("%s, led by %s: %s", got, f.Leader(), r.FinalState)
 			}
@@ -471,10 +473,10 @@ func TestDrainAndRollback(t *testing.T) {
 	InBubble(t, "cancel applies to a rollback that makes progress beside a holder", func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3", "m4", "m5")
 		mustDrain(t, f.At("m2"))
-		_, err := f.At("m3").Rollback(f.Ctx, RollbackOptions{})
+		_, err := f.At("m3").Rollback(f.Ctx, api.RollbackOptions{})
 		f.Must(err)
 
-		f.Must(f.At("m5").Unstage(f.Ctx, UnstageOptions{}))
+		f.Must(f.At("m5").Unstage(f.Ctx, api.UnstageOptions{}))
 		f.AwaitRemoved()
 		wantHolder(t, f.Machines["m1"].Run, "m2")
 	})
@@ -485,7 +487,7 @@ func TestDrainAndRollback(t *testing.T) {
 		mustDrain(t, f.At("m2"))
 
 		f.Once(InState("m3", tracking.Prepared), func() { f.Sim.SetHealthy("m4", false) })
-		_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{})
+		_, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{})
 		f.Must(err)
 		time.Sleep(time.Minute)
 
@@ -497,7 +499,7 @@ func TestDrainAndRollback(t *testing.T) {
 			t.Fatalf("m3 was rolled back to %s without a quorum", got)
 		}
 
-		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+		f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{}))
 		time.Sleep(time.Minute)
 		if got := f.Machines["m3"].Installed(); got != "1.0.0" || run().Wish == tracking.Cancel {
 			t.Fatalf("m3 has %s:\n%s", got, f.Machines["m1"].Transcript())
@@ -513,7 +515,7 @@ func TestDrainInFleet(t *testing.T) {
 		var all sync.WaitGroup
 		for _, id := range []string{"m1", "m2", "m3"} {
 			all.Go(func() {
-				if err := askToDrain(f.At(id), DrainOptions{}, time.Hour); err != nil || away.Add(1) > 1 {
+				if err := askToDrain(f.At(id), api.DrainOptions{}, time.Hour); err != nil || away.Add(1) > 1 {
 					t.Errorf("%s, with %d away: %v", id, away.Load(), err)
 				}
 				time.Sleep(time.Minute)
@@ -530,8 +532,8 @@ func TestDrainInFleet(t *testing.T) {
 		mustDrain(t, f.At("m2"))
 		f.Terminate("m2")
 
-		wantRefusal(t, askToDrain(f.At("m3"), DrainOptions{}, time.Minute), reasons.DrainPending, "drain of m2")
-		wantRefusal(t, askToDrain(f.At("m3"), DrainOptions{}, time.Hour), reasons.DrainLost, "m2", "cancel")
+		wantRefusal(t, askToDrain(f.At("m3"), api.DrainOptions{}, time.Minute), reasons.DrainPending, "drain of m2")
+		wantRefusal(t, askToDrain(f.At("m3"), api.DrainOptions{}, time.Hour), reasons.DrainLost, "m2", "cancel")
 		time.Sleep(5 * time.Minute)
 		wantHolder(t, f.Run, "m2")
 		if sit := situationAt(t, f.At("m1")); sit.Severity != situation.Critical {
@@ -548,7 +550,7 @@ func TestDrainInFleet(t *testing.T) {
 		f.Upgrade("m1", "1.1.0")
 		mustDrain(t, f.At("m2"))
 
-		_, err := f.At("m2").Rollback(f.Ctx, RollbackOptions{})
+		_, err := f.At("m2").Rollback(f.Ctx, api.RollbackOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -568,7 +570,7 @@ func TestDrainInFleet(t *testing.T) {
 		f.Upgrade("m1", "1.1.0")
 		mustDrain(t, f.At("m2"))
 
-		_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{})
+		_, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{})
 		wantRefusal(t, err, reasons.Drained, "m2 is drained", "cancel")
 	})
 

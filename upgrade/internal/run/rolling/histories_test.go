@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -63,17 +64,17 @@ func history(t *testing.T, random *rand.Rand) {
 		p, action := anyone(), random.IntN(10)
 		switch {
 		case action < 3:
-			_, err = p.Restart(p.Ctx, RestartOptions{})
+			_, err = p.Restart(p.Ctx, api.RestartOptions{})
 		case action < 5:
 			p.Dies()
 		case action == 5:
-			err = p.Unstage(p.Ctx, UnstageOptions{})
+			err = p.Unstage(p.Ctx, api.UnstageOptions{})
 		case action == 6:
-			_, err = p.Rollback(p.Ctx, RollbackOptions{Now: true})
+			_, err = p.Rollback(p.Ctx, api.RollbackOptions{Now: true})
 		case action == 7:
-			err = p.Commit(p.Ctx, CommitOptions{})
+			err = p.Commit(p.Ctx, api.CommitOptions{})
 		default:
-			if _, err = p.Stage(p.Ctx, bytes.NewReader(Packed(t, fmt.Sprintf("1.%d.0", step+1))), StageOptions{Size: -1}); err == nil {
+			if _, err = p.Stage(p.Ctx, bytes.NewReader(Packed(t, fmt.Sprintf("1.%d.0", step+1))), api.StageOptions{Size: -1}); err == nil {
 				p = anyone()
 				_, err = p.Start(p.Ctx, StartOptions{})
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/linger"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -23,6 +24,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // This file has the parts of a restart into the installed file: the binary that a package has put at the server's path.
@@ -273,7 +275,7 @@ func (r *Restarter) describeHolders(ctx context.Context, v decide.View, digest, 
 	if digest == "" || v.Standalone() {
 		return ""
 	}
-	v.Reports = map[string]tracking.Report{} // Versions writes to it
+	v.Reports = map[string]runstate.Report{} // Versions writes to it
 	answers := r.c.Peers.Versions(ctx, &v)
 
 	var holders, unknown []string
@@ -304,7 +306,7 @@ func (r *Restarter) describeHolders(ctx context.Context, v decide.View, digest, 
 
 // checkPath returns a refusal unless the file at the member's path is its running binary, or another one that want is
 // meant to start.
-func checkPath(report *api.PeerReport, want *tracking.Restart) error {
+func checkPath(report *peerapi.Report, want *tracking.Restart) error {
 	unchanged := report.AtPath == "" && report.ProgramPath != ""
 	replaced := report.AtPath == api.AtPathOther
 	startsReplacement := want.Installed && replaced

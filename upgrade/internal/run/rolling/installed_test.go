@@ -16,8 +16,10 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
@@ -27,7 +29,7 @@ const noUpgrade = "KVD_NO_UPGRADE"
 // packages is a cluster of three whose binaries something else installs.
 type packages struct {
 	*Cluster
-	run func() tracking.Run
+	run func() runstate.Run
 }
 
 // withPackages runs a subtest. It cannot be parallel, because it sets the environment. edit may be nil.
@@ -66,20 +68,20 @@ func (f packages) reboot(value string, members ...string) {
 	}
 }
 
-func (f packages) request(opt RestartOptions) error {
+func (f packages) request(opt api.RestartOptions) error {
 	opt.Installed = true
 	_, err := f.At("m1").Restart(f.Ctx, opt)
 	return err
 }
 
-func (f packages) restart(opt RestartOptions, reason, text string) *tracking.Restart {
+func (f packages) restart(opt api.RestartOptions, reason, text string) *tracking.Restart {
 	f.T.Helper()
 	f.Must(f.request(opt))
 	return ends(f.T, f.run, reason, text)
 }
 
 // refused checks that the restart does not begin, and that its refusal contains text.
-func (f packages) refused(opt RestartOptions, reason, text string) *Refusal {
+func (f packages) refused(opt api.RestartOptions, reason, text string) *Refusal {
 	f.T.Helper()
 	no := RefusedFor(f.T, f.request(opt), reason)
 	if !strings.Contains(no.Message, text) {
@@ -117,12 +119,12 @@ func TestInstalled(t *testing.T) {
 	withPackages(t, "the leader goes last, and nobody goes twice", migrates("1.1.0"), func(t *testing.T, f packages) {
 		f.install("1.1.0", "m3")
 		f.wantStatus(situation.StateOK, "check restart --installed")
-		if f.restart(RestartOptions{}, "", "restarted 1 of 3 members; 2 already ran"); f.Leader() != "m1" {
+		if f.restart(api.RestartOptions{}, "", "restarted 1 of 3 members; 2 already ran"); f.Leader() != "m1" {
 			t.Error("a skipped leader has transferred leadership")
 		}
 		f.wantStatus(situation.StateOK, "")
 		f.install("1.1.0")
-		f.restart(RestartOptions{}, "", "restarted 2 of 3")
+		f.restart(api.RestartOptions{}, "", "restarted 2 of 3")
 		wantOrder(f.Cluster, "m3 m2 m1")
 		if files, _ := os.ReadDir(filepath.Dir(f.Machines["m1"].Path)); len(files) != 1 {
 			t.Errorf("next to the binary: %v", files)
@@ -136,7 +138,7 @@ func TestInstalled(t *testing.T) {
 			time.Sleep(time.Hour)
 			f.reboot("1", "m1", "m2", "m3")
 			f.install("1.2.0")
-			f.restart(RestartOptions{}, "", "3 of 3")
+			f.restart(api.RestartOptions{}, "", "3 of 3")
 			migrates(migrated)(&f.At("m1").Config)
 			begin(t, f.At("m1"), "m3")
 			ends(t, f.run, "", "1 of 1")
@@ -144,7 +146,7 @@ func TestInstalled(t *testing.T) {
 			if migrated == "none" {
 				return
 			}
-			_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{})
+			_, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{})
 			RefusedFor(t, err, reasons.DataNotReadable)
 			if f.At("m1").Guard.Barrier().Check("1.0.0", "") == nil {
 				t.Error("1.0.0 would start")
@@ -158,32 +160,32 @@ func TestInstalled(t *testing.T) {
 		}
 	}, func(t *testing.T, f packages) {
 		f.install("1.1.0")
-		f.restart(RestartOptions{}, "", "restarted 3 of 3")
+		f.restart(api.RestartOptions{}, "", "restarted 3 of 3")
 		if f.At("m1").Guard.Barrier().Check("1.0.0", "") == nil {
 			t.Fatal("the objection was not recorded")
 		}
 		compatible.Store(true)
 		f.install("1.0.0")
-		f.restart(RestartOptions{AllowDowngrade: true}, "", "restarted 3 of 3")
+		f.restart(api.RestartOptions{AllowDowngrade: true}, "", "restarted 3 of 3")
 	})
 	disabled := func(c *Config) { c.Disabled, c.AllowUnsigned = errors.New("no key"), false }
 	withPackages(t, "only the member's own variable allows it", disabled, func(t *testing.T, f packages) {
 		f.reboot("0", "m2")
 		f.install("1.1.0")
-		RefusedFor(t, f.request(RestartOptions{Skip: []string{"restart-method", "next-start"}}), reasons.NotPackaged)
+		RefusedFor(t, f.request(api.RestartOptions{Skip: []string{"restart-method", "next-start"}}), reasons.NotPackaged)
 		forged := f.run()
 		forged.Restart = &tracking.Restart{ID: "forged", Status: tracking.Working, Installed: true, Pending: []string{"m2"},
 			Overrides: []string{"upgrades-enabled"}, Rules: tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}}
 		value, err := forged.Encode()
 		f.Must(err)
-		_, err = f.Record.Swap(f.Ctx, tracking.KeyRun, "", value)
+		_, err = f.Record.Swap(f.Ctx, runstate.KeyRun, "", value)
 		f.Must(err)
 		ends(t, f.run, reasons.NotPackaged, noUpgrade)
-		f.restart(RestartOptions{Members: []string{"m3"}}, "", "1 of 1")
+		f.restart(api.RestartOptions{Members: []string{"m3"}}, "", "1 of 1")
 		wantOrder(f.Cluster, "m3")
 	})
 	withPackages(t, "a fleet refuses", nil, func(t *testing.T, _ packages) {
-		_, err := NewServers(t, nil, "a", "b").At("a").Restart(t.Context(), RestartOptions{Installed: true})
+		_, err := NewServers(t, nil, "a", "b").At("a").Restart(t.Context(), api.RestartOptions{Installed: true})
 		RefusedFor(t, err, reasons.NotPackaged)
 	})
 }
@@ -195,14 +197,14 @@ func TestVersionsOfPackages(t *testing.T) {
 	} {
 		withPackages(t, c.migrated, migrates(c.migrated), func(t *testing.T, f packages) {
 			f.install(c.running)
-			f.restart(RestartOptions{}, "", "restarted 3 of 3")
+			f.restart(api.RestartOptions{}, "", "restarted 3 of 3")
 			f.install(c.older)
-			RefusedFor(t, f.request(RestartOptions{}), reasons.Downgrade)
+			RefusedFor(t, f.request(api.RestartOptions{}), reasons.Downgrade)
 
 			f.install(c.migrated)
-			f.restart(RestartOptions{}, "", "restarted 3 of 3")
+			f.restart(api.RestartOptions{}, "", "restarted 3 of 3")
 			f.install(c.older)
-			RefusedFor(t, f.request(RestartOptions{AllowDowngrade: true}), reasons.DataNotReadable)
+			RefusedFor(t, f.request(api.RestartOptions{AllowDowngrade: true}), reasons.DataNotReadable)
 		})
 	}
 }
@@ -220,11 +222,11 @@ func TestBadPackage(t *testing.T) {
 			f.install("1.1.0")
 			f.Machines["m2"].ReplaceFile("kvd", c.file)
 			f.Machines["m3"].ReplaceFile("kvd", c.file)
-			if no := f.refused(RestartOptions{}, c.reason, c.text); !strings.HasSuffix(no.Message, "installed on m2 m3") {
+			if no := f.refused(api.RestartOptions{}, c.reason, c.text); !strings.HasSuffix(no.Message, "installed on m2 m3") {
 				t.Error(no)
 			}
 			f.Machines["m1"].ReplaceFile("kvd", c.file)
-			if no := RefusedFor(t, f.request(RestartOptions{}), c.reason); !strings.HasSuffix(no.Message, "m1 m2 m3") {
+			if no := RefusedFor(t, f.request(api.RestartOptions{}), c.reason); !strings.HasSuffix(no.Message, "m1 m2 m3") {
 				t.Error(no)
 			}
 			wantOrder(f.Cluster, "")
@@ -237,14 +239,14 @@ func TestBadPackage(t *testing.T) {
 		withPackages(t, fmt.Sprint("replaced after a drain of ", drain), slow, func(t *testing.T, f packages) {
 			f.install("1.1.0")
 			f.Once(inState("m2", tracking.Prepared), func() { f.install("1.20.0", "m2") })
-			f.restart(RestartOptions{}, reasons.WrongDigest, "changed since it was probed")
+			f.restart(api.RestartOptions{}, reasons.WrongDigest, "changed since it was probed")
 			f.wantStatus(situation.StateFailed, "unstage")
 			wantOrder(f.Cluster, "")
 		})
 	}
 	withPackages(t, "a missing file is named", nil, func(t *testing.T, f packages) {
 		f.Must(os.Remove(f.Machines["m2"].Path))
-		err := f.request(RestartOptions{})
+		err := f.request(api.RestartOptions{})
 		if err == nil || !strings.Contains(err.Error(), f.Machines["m2"].Path+" is missing") {
 			t.Errorf("got %v, want a refusal that says that the file is missing", err)
 		}
@@ -254,7 +256,7 @@ func TestBadPackage(t *testing.T) {
 		for i := range 20 {
 			f.At("m3").Dies()
 			if time.Sleep(5 * time.Second); i == 0 {
-				f.Must(f.request(RestartOptions{}))
+				f.Must(f.request(api.RestartOptions{}))
 			}
 		}
 		if r := f.run().Restart; r.Reason != reasons.ServerNotReady {
@@ -267,7 +269,7 @@ func TestBadPackage(t *testing.T) {
 		f.install("1.1.0")
 		f.reboot("1", "m3")
 		f.Must(f.Sim.Member("m1").TransferLeadership(f.Ctx, "m3"))
-		f.restart(RestartOptions{}, reasons.ServerNotReady, "m3 already runs its file")
+		f.restart(api.RestartOptions{}, reasons.ServerNotReady, "m3 already runs its file")
 		wantOrder(f.Cluster, "")
 	})
 	withPackages(t, "a migration of the previous version does not bar that", func(c *Config) {
@@ -275,13 +277,13 @@ func TestBadPackage(t *testing.T) {
 		migrates("1.0.0")(c)
 	}, func(t *testing.T, f packages) {
 		f.install("1.1.0", "m3")
-		if r := f.restart(RestartOptions{}, reasons.MemberTimeout, "installed on m3"); !strings.Contains(r.Do, "previous package") {
+		if r := f.restart(api.RestartOptions{}, reasons.MemberTimeout, "installed on m3"); !strings.Contains(r.Do, "previous package") {
 			t.Error(r.Do)
 		}
 	})
 	withPackages(t, "nowhere to record NoWayBack", func(c *Config) { c.StoreDir = "" }, func(t *testing.T, f packages) {
 		f.install("1.1.0")
-		RefusedFor(t, f.request(RestartOptions{}), reasons.PrerequisiteFailed)
+		RefusedFor(t, f.request(api.RestartOptions{}), reasons.PrerequisiteFailed)
 	})
 	for name, bars := range map[string]func(*Config){"nothing": nil, "NoWayBack": migrates("1.1.0"), "Readable": func(c *Config) {
 		c.Readable = func(_ context.Context, version string) error {
@@ -294,19 +296,19 @@ func TestBadPackage(t *testing.T) {
 			}
 		}, func(t *testing.T, f packages) {
 			f.install("1.1.0")
-			r := f.restart(RestartOptions{}, reasons.MemberTimeout, "installed on m1 m2 m3")
+			r := f.restart(api.RestartOptions{}, reasons.MemberTimeout, "installed on m1 m2 m3")
 			if strings.Contains(r.Do, "previous package (1.0.0)") != (bars == nil) {
 				t.Error(r.Do)
 			}
-			f.restart(RestartOptions{}, reasons.ServerNotReady, "m2 already runs its file")
+			f.restart(api.RestartOptions{}, reasons.ServerNotReady, "m2 already runs its file")
 			wantOrder(f.Cluster, "m2")
 			if f.install("1.0.0"); bars == nil {
-				f.restart(RestartOptions{AllowDowngrade: true}, "", "restarted 1 of 3")
+				f.restart(api.RestartOptions{AllowDowngrade: true}, "", "restarted 1 of 3")
 			} else {
-				f.refused(RestartOptions{AllowDowngrade: true}, reasons.DataNotReadable, "on m2")
+				f.refused(api.RestartOptions{AllowDowngrade: true}, reasons.DataNotReadable, "on m2")
 			}
 			f.install("1.1.1")
-			f.restart(RestartOptions{}, "", "restarted 3 of 3")
+			f.restart(api.RestartOptions{}, "", "restarted 3 of 3")
 			if err := f.At("m2").Guard.Barrier().Check("1.0.0", ""); (err == nil) != (bars == nil) {
 				t.Errorf("after the fix: %v", err)
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
@@ -51,7 +52,7 @@ func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tra
 // waiting returns a status entry about this member for the record. text may come from a hook, and is made printable.
 func (r *Restarter) waiting(reason, text, remedy string) *tracking.Waiting {
 	// A scratch run's event log sanitizes the text.
-	var clean tracking.Run
+	var clean runstate.Run
 	clean.Add(time.Time{}, "", "", text)
 	return &tracking.Waiting{Reason: reason, Member: r.c.Self, Message: r.c.Self + " " + clean.Log[0].Text, Do: remedy}
 }

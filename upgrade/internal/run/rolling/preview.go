@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // This file previews a restart of all members into their installed files. It has no rules of its own: it calls what
@@ -87,7 +88,7 @@ func (r *Restarter) PreviewMember(ctx context.Context, opt api.CheckOptions) api
 }
 
 // previewWithoutProbe checks this member, whose report is own, without starting its installed file.
-func (r *Restarter) previewWithoutProbe(own *api.PeerReport, want *tracking.Restart) api.Check {
+func (r *Restarter) previewWithoutProbe(own *peerapi.Report, want *tracking.Restart) api.Check {
 	check := memberCheck(r.c.Self, r.checkReport(own, true, want))
 	if check.Result == api.Pass {
 		check.Result = api.NotRun
@@ -98,7 +99,7 @@ func (r *Restarter) previewWithoutProbe(own *api.PeerReport, want *tracking.Rest
 
 // checkSkipped returns a refusal if the member of report already runs its file, and is not ready. Its turn would then
 // fail the restart want.
-func checkSkipped(report *api.PeerReport, want *tracking.Restart) error {
+func checkSkipped(report *peerapi.Report, want *tracking.Restart) error {
 	if report.AtPath != "" || report.Ready || slices.Contains(want.Overrides, precheck.ServerReady) {
 		return nil
 	}

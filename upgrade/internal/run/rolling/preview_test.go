@@ -13,11 +13,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // wantCheck previews the restart at m1, and compares its failures with want: "MEMBER REASON" for each.
-func (f packages) wantCheck(opt CheckOptions, want ...string) CheckReport {
+func (f packages) wantCheck(opt api.CheckOptions, want ...string) api.CheckReport {
 	f.T.Helper()
 	opt.Installed = true
 	report, err := f.At("m1").Check(f.Ctx, opt)
@@ -25,7 +26,7 @@ func (f packages) wantCheck(opt CheckOptions, want ...string) CheckReport {
 
 	var got []string
 	for _, check := range report.Checks {
-		if check.Result != Fail {
+		if check.Result != api.Fail {
 			continue
 		}
 		got = append(got, strings.TrimSpace(check.Member+" "+check.Reason))
@@ -39,7 +40,7 @@ func (f packages) wantCheck(opt CheckOptions, want ...string) CheckReport {
 	return report
 }
 
-var probing = CheckOptions{Probe: true}
+var probing = api.CheckOptions{Probe: true}
 
 func TestPreviewOfGoodPackage(t *testing.T) {
 	withPackages(t, "passes before and after", nil, func(t *testing.T, f packages) {
@@ -57,7 +58,7 @@ func TestPreviewOfGoodPackage(t *testing.T) {
 			t.Errorf("the check of an upgrade must still fail: %+v, %v", report, err)
 		}
 
-		f.Must(f.request(RestartOptions{}))
+		f.Must(f.request(api.RestartOptions{}))
 		f.wantCheck(probing, reasons.RestartInProgress)
 		ends(t, f.run, "", "restarted 3 of 3")
 		f.wantCheck(probing)
@@ -78,12 +79,12 @@ func TestPreviewOfBadPackage(t *testing.T) {
 			f.Machines["m2"].ReplaceFile("kvd", tc.file)
 			f.wantCheck(probing, "m2 "+tc.reason)
 
-			unprobed := f.wantCheck(CheckOptions{})
-			unchecked := func(c Check) bool { return c.Member == "m2" && c.Result == NotRun }
+			unprobed := f.wantCheck(api.CheckOptions{})
+			unchecked := func(c api.Check) bool { return c.Member == "m2" && c.Result == api.NotRun }
 			if !slices.ContainsFunc(unprobed.Checks, unchecked) {
 				t.Errorf("without a probe, m2 must be unchecked: %+v", unprobed.Checks)
 			}
-			f.refused(RestartOptions{}, tc.reason, "")
+			f.refused(api.RestartOptions{}, tc.reason, "")
 		})
 	}
 }
@@ -98,7 +99,7 @@ func TestPreviewOfMembers(t *testing.T) {
 		f.wantCheck(probing, "m3 "+reasons.WrongDigest)
 	})
 	withPackages(t, "a fleet", nil, func(t *testing.T, _ packages) {
-		report, err := NewServers(t, nil, "a", "b").At("a").Check(t.Context(), CheckOptions{Installed: true})
+		report, err := NewServers(t, nil, "a", "b").At("a").Check(t.Context(), api.CheckOptions{Installed: true})
 		if err != nil || report.Ready {
 			t.Errorf("want a failed check, got %+v, %v", report, err)
 		}
@@ -119,7 +120,7 @@ func TestPreviewOfMembers(t *testing.T) {
 		f.wantCheck(probing) // m2 would be skipped
 		f.install("1.1.0")
 		f.wantCheck(probing, "m2 "+reasons.PrerequisiteFailed)
-		f.wantCheck(CheckOptions{Probe: true, Skip: []string{"next-start"}})
+		f.wantCheck(api.CheckOptions{Probe: true, Skip: []string{"next-start"}})
 	})
 	withPackages(t, "one is not ready", func(c *Config) { c.Ready = onM2(c) }, func(t *testing.T, f packages) {
 		broken.Store(true)
@@ -143,7 +144,7 @@ func TestPreviewKeepsAnObjection(t *testing.T) {
 	}
 	withPackages(t, "that has ended", readable, func(t *testing.T, f packages) {
 		f.install("1.1.0")
-		f.restart(RestartOptions{}, "", "restarted 3 of 3")
+		f.restart(api.RestartOptions{}, "", "restarted 3 of 3")
 		f.install("1.0.0", "m1")
 		f.wantCheck(probing, "m1 "+reasons.DataNotReadable)
 

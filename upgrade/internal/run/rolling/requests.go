@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -28,7 +29,7 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 	}
 
 	want := r.newRestart(id, opt)
-	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		// opt.Follows, if set, names the last restart that the caller has seen, or is "none". If the record has another
 		// one, the caller may have overlooked a failure.
 		lastID := "none"
@@ -62,8 +63,8 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 // newRestart returns the rolling restart that opt requests, with this member's rules.
 func (r *Restarter) newRestart(id string, opt api.RestartOptions) tracking.Restart {
 	// A scratch run sanitizes the operator's note.
-	clean := tracking.Run{}
-	clean.SetNote(tracking.RunNote{Note: opt.Note})
+	clean := runstate.Run{}
+	clean.SetNote(runstate.RunNote{Note: opt.Note})
 
 	rules := r.c.Rules
 	rules.AllowOutage = opt.AllowOutage
@@ -101,7 +102,7 @@ func isRepeatedRequest(current *tracking.Restart, want tracking.Restart) bool {
 // Cancel cancels the restart or drain with the given ID, or any if that is "" and no rollback takes precedence. It
 // reports whether that was in progress.
 func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err error) {
-	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		current := v.Run.Restart
 		if id == "" {
 			found = situation.CancelsRestart(current, v.Run.Status == tracking.Working, v.Waiting())
@@ -119,7 +120,7 @@ func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err 
 
 // Resume makes the restart in progress stop waiting for busy members. It reports whether it was waiting for one.
 func (r *Restarter) Resume(ctx context.Context) (waited bool, err error) {
-	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		next := v.OverruleBusyInRestart()
 		waited = next != nil
 		return next, nil
@@ -130,7 +131,7 @@ func (r *Restarter) Resume(ctx context.Context) (waited bool, err error) {
 // MakeWay cancels the rolling restart or withdraws the drain for a rollback that by has requested. A drain with a
 // reservation goes on, but no other follows it before the rollback.
 func (r *Restarter) MakeWay(ctx context.Context, by string) error {
-	return r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
+	return r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		return v.MakeWayForRollback(by), nil
 	})
 }
@@ -143,7 +144,7 @@ func (r *Restarter) Preempt(ctx context.Context, by string) error {
 	}
 
 	// A drain needs no waiting, because its member does not restart itself.
-	outOfTheWay := func(run tracking.Run) bool { return ended(run) || run.Restart.Drain }
+	outOfTheWay := func(run runstate.Run) bool { return ended(run) || run.Restart.Drain }
 
 	ctx, cancel := context.WithTimeout(ctx, maxLease+decide.CancelGrace)
 	defer cancel()

@@ -18,7 +18,7 @@ func TestRefusals(t *testing.T) {
 	for reason, c := range map[string]struct {
 		edit    func(*Config)
 		prepare func(*Cluster)
-		opt     RestartOptions
+		opt     api.RestartOptions
 	}{
 		reasons.RunInProgress: {prepare: func(f *Cluster) { f.Start("m1", StartOptions{PauseAfter: 1}); time.Sleep(time.Minute) }},
 		reasons.Baking:        {edit: func(c *Config) { c.BakeTime = time.Hour }, prepare: func(f *Cluster) { f.MustUpgrade("1.1.0") }},
@@ -30,8 +30,8 @@ func TestRefusals(t *testing.T) {
 		reasons.WrongDigest:     {prepare: func(f *Cluster) { f.Machines["m3"].Put("1.2.0") }},
 		reasons.MemberUnhealthy: {prepare: func(f *Cluster) { f.SetDowntime(time.Hour); f.At("m3").Dies() }},
 		reasons.TwoVoters:       {prepare: func(f *Cluster) { f.Sim.Remove("m3") }},
-		reasons.NoSuchMember:    {opt: RestartOptions{Members: []string{"m2", ""}}},
-		reasons.CheckUnknown:    {opt: RestartOptions{Skip: []string{"bussy"}}},
+		reasons.NoSuchMember:    {opt: api.RestartOptions{Members: []string{"m2", ""}}},
+		reasons.CheckUnknown:    {opt: api.RestartOptions{Skip: []string{"bussy"}}},
 		reasons.PrerequisiteFailed: {edit: func(c *Config) {
 			c.Startable = func(context.Context) error { return errors.New("bad setting") }
 		}},
@@ -59,14 +59,14 @@ func TestBesideRuns(t *testing.T) {
 		f.Rest()
 		_, err := f.At("m1").Start(f.Ctx, StartOptions{})
 		RefusedFor(t, err, reasons.RestartInProgress)
-		_, err = f.At("m1").Stage(f.Ctx, http.NoBody, StageOptions{})
+		_, err = f.At("m1").Stage(f.Ctx, http.NoBody, api.StageOptions{})
 		RefusedFor(t, err, reasons.RestartInProgress)
-		_, err = f.At("m1").Restart(f.Ctx, RestartOptions{}) // m2 would miss a later change of the settings
+		_, err = f.At("m1").Restart(f.Ctx, api.RestartOptions{}) // m2 would miss a later change of the settings
 		RefusedFor(t, err, reasons.RestartInProgress)
-		RefusedFor(t, f.At("m1").Pause(f.Ctx, PauseOptions{}), reasons.RestartInProgress)
-		f.Must(f.At("m3").Unstage(f.Ctx, UnstageOptions{By: "bob"}))
+		RefusedFor(t, f.At("m1").Pause(f.Ctx, api.PauseOptions{}), reasons.RestartInProgress)
+		f.Must(f.At("m3").Unstage(f.Ctx, api.UnstageOptions{By: "bob"}))
 		ends(t, run, reasons.Cancelled, "cancelled by bob; restarted 1 of 3 members; not restarted: m1 m3")
-		f.Must(f.At("m3").Unstage(f.Ctx, UnstageOptions{Restart: id}))
+		f.Must(f.At("m3").Unstage(f.Ctx, api.UnstageOptions{Restart: id}))
 		wantStored(f, before)
 		_, err = f.At("m1").Start(f.Ctx, StartOptions{})
 		if f.Must(err); f.Ends().Status != tracking.Finished || run().Restart != nil {
@@ -84,7 +84,7 @@ func TestBesideRuns(t *testing.T) {
 		})
 		id := begin(t, f.At("m1"))
 		f.Rest()
-		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{Restart: id}))
+		f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{Restart: id}))
 		if ends(t, run, reasons.Cancelled, "0 of 3"); !errors.Is(<-interrupted, context.Canceled) {
 			t.Error("clients waited for DrainTimeout")
 		}
@@ -94,14 +94,14 @@ func TestBesideRuns(t *testing.T) {
 		f.MustUpgrade("1.1.0")
 		begin(t, f.At("m2"))
 		time.Sleep(time.Second / 2) // m1 is down
-		if r := f.RollsBack("m2", RollbackOptions{}); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
+		if r := f.RollsBack("m2", api.RollbackOptions{}); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
 			t.Error(r.FinalState)
 		}
 	})
 	InBubble(t, "a rollback without a target cancels nothing", func(t *testing.T) {
 		f, run := three(t, nil)
 		begin(t, f.At("m1"))
-		_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{Now: true})
+		_, err := f.At("m1").Rollback(f.Ctx, api.RollbackOptions{Now: true})
 		RefusedFor(t, err, reasons.NoPrevious)
 		ends(t, run, "", "3 of 3")
 	})
@@ -133,12 +133,12 @@ func TestSeries(t *testing.T) {
 		f, run := three(t, nil)
 		first := begin(t, f.At("m1"), "m2")
 		ends(t, run, "", "1 of 1")
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Follows: "none"})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Follows: "none"})
 		RefusedFor(t, err, reasons.RestartInProgress)
-		second, err := f.At("m1").Restart(f.Ctx, RestartOptions{Follows: first, Members: []string{"m3"}})
+		second, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Follows: first, Members: []string{"m3"}})
 		f.Must(err)
 		time.Sleep(5 * time.Second)
-		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{Restart: second}))
+		f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{Restart: second}))
 		if r := ends(t, run, "", "1 of 1"); r.Series != first {
 			t.Errorf("%+v", r)
 		}

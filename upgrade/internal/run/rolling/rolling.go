@@ -1,5 +1,5 @@
 // Package rolling implements one member's part in a rolling restart or a drain, which install nothing. Package decide
-// chooses the steps. All shared state is in tracking.Run.Restart, and none is in the journal: a new process learns from
+// chooses the steps. All shared state is in runstate.Run.Restart, and none is in the journal: a new process learns from
 // the record that it has a turn, and from the status files of package oldfile that its predecessor stands by.
 package rolling
 
@@ -20,6 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
@@ -33,7 +34,7 @@ type Config struct {
 	Retired <-chan struct{} // closed once this process has handed over permanently
 
 	Observe func(context.Context) (decide.View, error)
-	Report  func(context.Context) (api.PeerReport, error) // returns this member's report
+	Report  func(context.Context) (peerapi.Report, error) // returns this member's report
 
 	// Confirm asks witnesses whether they apply the log, and adds their answers to v.
 	Confirm func(ctx context.Context, v *decide.View, witnesses []cluster.Member)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -29,7 +30,7 @@ import (
 
 func begin(t *testing.T, p *Proc, members ...string) string {
 	t.Helper()
-	id, err := p.Restart(t.Context(), RestartOptions{By: "alice", Members: members})
+	id, err := p.Restart(t.Context(), api.RestartOptions{By: "alice", Members: members})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,7 @@ func begin(t *testing.T, p *Proc, members ...string) string {
 }
 
 // ends waits for the end of the restart, and checks its reason and that its result contains text.
-func ends(t *testing.T, run func() tracking.Run, reason, text string) *tracking.Restart {
+func ends(t *testing.T, run func() runstate.Run, reason, text string) *tracking.Restart {
 	t.Helper()
 	for limit := time.Now().Add(3 * time.Hour); run().Restart.InProgress() && time.Now().Before(limit); {
 		time.Sleep(time.Second)
@@ -57,8 +58,8 @@ func wantOrder(f *Cluster, want string) {
 	}
 }
 
-func inState(member string, state tracking.State) func(tracking.Run) bool {
-	return func(r tracking.Run) bool {
+func inState(member string, state tracking.State) func(runstate.Run) bool {
+	return func(r runstate.Run) bool {
 		return r.Restart.InProgress() && r.Restart.Turn != nil && r.Restart.Turn.Member == member && r.Restart.Turn.State == state
 	}
 }
@@ -69,7 +70,7 @@ func stored(f *Cluster) map[string]string {
 	run.Restart, run.Rev, run.Format = nil, 0, 0
 	encoded, err := run.Encode()
 	f.Must(err)
-	all := map[string]string{"run": string(encoded), "history": string(keys[tracking.KeyHistory]), "plan": string(keys[tracking.KeyPlan])}
+	all := map[string]string{"run": string(encoded), "history": string(keys[runstate.KeyHistory]), "plan": string(keys[runstate.KeyPlan])}
 	for id, m := range f.Machines {
 		for _, name := range append(m.ExtraFiles(), "kvd", ".kvd.previous") {
 			content, _ := os.ReadFile(filepath.Join(filepath.Dir(m.Path), name))
@@ -91,7 +92,7 @@ func wantStored(f *Cluster, before map[string]string) {
 	}
 }
 
-func three(t *testing.T, edit func(*Config)) (*Cluster, func() tracking.Run) {
+func three(t *testing.T, edit func(*Config)) (*Cluster, func() runstate.Run) {
 	f := NewClusterWith(t, edit, "m1", "m2", "m3")
 	return f, f.Machines["m1"].Run
 }
@@ -131,7 +132,7 @@ func TestRestart(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) {
 			c.Stop = func(context.Context) error { <-t.Context().Done(); return nil }
 		}, "m1", "m2")
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{AllowOutage: true})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{AllowOutage: true})
 		f.Must(err)
 		time.Sleep(5 * time.Second)
 		if w := f.Machines["m1"].Run().Restart.Waiting; w == nil || w.Reason != reasons.Stopping {
@@ -167,7 +168,7 @@ func TestRestart(t *testing.T) {
 		if c := ends(t, run, "", "1 of 1").Cut; c == nil || !c.Jobs || !strings.Contains(c.Lines[0].Text, "still busy") {
 			t.Errorf("the result hides the overruled job: %+v", c)
 		}
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Skip: []string{api.CheckBusy}})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Skip: []string{api.CheckBusy}})
 		f.Must(err)
 		if r := ends(t, run, "", "3 of 3"); r.Ended.Sub(r.Started) > time.Minute {
 			t.Error("the skipped check was waited for")
@@ -203,7 +204,7 @@ func TestRestart(t *testing.T) {
 					c.Ready = func(context.Context) error { return errors.New("the password has expired") }
 				}
 			})
-			var opt RestartOptions
+			var opt api.RestartOptions
 			f.Fixed = true
 			if strings.Contains(unready, " ") {
 				opt.Skip = []string{"server-ready"}
@@ -329,7 +330,7 @@ func TestBadSetting(t *testing.T) {
 			ends(t, run, reasons.MemberTimeout, "m3 has a new process that is not ready")
 		}
 		wantOrder(f, "m3 m3")
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Members: []string{"m2"}})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Members: []string{"m2"}})
 		RefusedFor(t, err, reasons.MemberUnhealthy)
 		if f.Unstage(); run().Restart != nil {
 			t.Error("unstage has not removed the failure")
@@ -344,7 +345,7 @@ func TestBadSetting(t *testing.T) {
 		}
 		ends(t, run, reasons.RestartFailed, "m3 exited")
 		for _, at := range []string{"m2", "m3"} {
-			_, err := f.At(at).Restart(f.Ctx, RestartOptions{Members: []string{"m2"}})
+			_, err := f.At(at).Restart(f.Ctx, api.RestartOptions{Members: []string{"m2"}})
 			RefusedFor(t, err, reasons.MemberUnhealthy)
 		}
 		time.Sleep(time.Minute)

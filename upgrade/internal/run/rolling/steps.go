@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -143,7 +144,7 @@ func (r *Restarter) requestPermission(ctx context.Context, v *decide.View) error
 
 	ctx, cancel := wait.Within(ctx, leaseTime) // clients are waiting
 	defer cancel()
-	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*tracking.Run, error) {
+	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*runstate.Run, error) {
 		now.Now = time.Now().UTC()
 		now.Local = v.Local
 		return now.AskRestart(r.id, lease.Nonce, confirmLimit), nil
@@ -172,7 +173,7 @@ func (r *Restarter) stop(ctx context.Context) {
 	r.c.Life.Expect(r.c.App.StopTimeout)
 	nonce := r.departure.Lease().Nonce
 	cut, _ := r.departure.Stop(ctx, departure.Restart, func(ctx context.Context, w *tracking.Waiting) {
-		_ = r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
+		_ = r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*runstate.Run, error) {
 			return v.NoteRestartStop(nonce, w), nil
 		})
 	})
@@ -180,7 +181,7 @@ func (r *Restarter) stop(ctx context.Context) {
 }
 
 // ended reports whether no rolling restart is in progress.
-func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
+func ended(run runstate.Run) bool { return !run.Restart.InProgress() }
 
 // restart restarts this member after the coordinator has permitted it, unless a check fails or the permission has
 // expired. If the restart fails and this process can keep serving, it sets r.failure.

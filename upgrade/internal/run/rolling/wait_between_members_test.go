@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -17,10 +18,10 @@ const stagger = 6 * time.Minute
 // beginStaggered begins a rolling restart with a stagger, and returns once that has made it wait.
 func beginStaggered(f *Cluster) {
 	f.T.Helper()
-	_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Stagger: stagger})
+	_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Stagger: stagger})
 	f.Must(err)
 
-	f.Must(f.At("m1").Until(f.Ctx, func(r tracking.Run) bool {
+	f.Must(f.At("m1").Until(f.Ctx, func(r runstate.Run) bool {
 		return r.Restart.Waiting != nil && r.Restart.Waiting.Reason == reasons.Staggering
 	}))
 }
@@ -64,7 +65,7 @@ func TestStagger(t *testing.T) {
 		f, run := three(t, nil)
 		beginStaggered(f)
 
-		f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{}))
+		f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{}))
 		if r := run().Restart; r.InProgress() {
 			t.Errorf("%+v", r)
 		}
@@ -72,12 +73,12 @@ func TestStagger(t *testing.T) {
 
 	InBubble(t, "it does not delay a rollback", func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Stagger: stagger})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Stagger: stagger})
 		f.Must(err)
 		time.Sleep(time.Minute)
 
 		began := time.Now()
-		_, err = f.At("m1").Rollback(f.Ctx, RollbackOptions{})
+		_, err = f.At("m1").Rollback(f.Ctx, api.RollbackOptions{})
 		if err != nil || time.Since(began) > 0 {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
@@ -85,7 +86,7 @@ func TestStagger(t *testing.T) {
 
 	InBubble(t, "a fleet does not take it for a member that cannot restart", func(t *testing.T) {
 		f := NewServers(t, func(_ string, c *Config) { c.MemberTimeout = time.Minute }, "m1", "m2", "m3")
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Stagger: 5 * time.Minute})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Stagger: 5 * time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,7 +98,7 @@ func TestStagger(t *testing.T) {
 
 	InBubble(t, "a negative one is refused", func(t *testing.T) {
 		f, _ := three(t, nil)
-		_, err := f.At("m1").Restart(f.Ctx, RestartOptions{Stagger: -time.Second})
+		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Stagger: -time.Second})
 		wantRefusal(t, err, reasons.BadRequest, "negative")
 	})
 }

@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // liftsFloor reports whether r is the rollback of a fleet. Such a run may install a release below the machine's minimum
 // release counter (the floor), if AdmitOlder allows it.
-func (t Trust) liftsFloor(r *tracking.Run) bool {
+func (t Trust) liftsFloor(r *runstate.Run) bool {
 	return t.OnDisk != nil && r.Kind == tracking.KindRollback
 }
 

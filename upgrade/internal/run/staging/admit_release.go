@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -46,7 +47,7 @@ const maxRunAge = 24 * time.Hour
 
 // Admit returns a refusal if this machine must not install rel in the run r. It is called again when a run begins,
 // because the release may have expired since its upload, or the minimum release counter may have risen.
-func (t Trust) Admit(r *tracking.Run, rel archive.Verified) error {
+func (t Trust) Admit(r *runstate.Run, rel archive.Verified) error {
 	policy := t.Policy()
 
 	if expiryCountsFromStart(r) {
@@ -69,7 +70,7 @@ func (t Trust) Admit(r *tracking.Run, rel archive.Verified) error {
 
 // expiryCountsFromStart reports whether the expiry of the release is checked as of the start of the run r. That is so
 // once turns have begun, so that the run does not stop halfway, unless the start is in the future or too long ago.
-func expiryCountsFromStart(r *tracking.Run) bool {
+func expiryCountsFromStart(r *runstate.Run) bool {
 	turnsBegun := r.Status == tracking.Working && r.LastMember != ""
 	age := time.Since(r.Started)
 	return turnsBegun && age > 0 && age < maxRunAge

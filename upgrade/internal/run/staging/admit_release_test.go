@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -26,14 +27,14 @@ func TestUnsignedRefusedAfterSigned(t *testing.T) {
 		m.Edit = func(c *Config) { c.Keys = []archive.PublicKey{key.Public()} }
 		p := m.Boot()
 		Stage(t, p, "1.1.0") // not signed
-		if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := p.Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		plain, signed := Packed(t, "1.1.0"), &bytes.Buffer{}
 		if err := archive.Sign(signed, bytes.NewReader(plain), int64(len(plain)), key, ""); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := p.Stage(t.Context(), signed, StageOptions{Size: -1}); err != nil {
+		if _, err := p.Stage(t.Context(), signed, api.StageOptions{Size: -1}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := p.Start(t.Context(), StartOptions{}); err != nil {
@@ -45,10 +46,10 @@ func TestUnsignedRefusedAfterSigned(t *testing.T) {
 		}
 		q := m.Boot()
 		defer q.End()
-		if err := q.Unstage(t.Context(), UnstageOptions{}); err != nil {
+		if err := q.Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		_, err = q.Stage(t.Context(), bytes.NewReader(Packed(t, "1.2.0")), StageOptions{Size: -1})
+		_, err = q.Stage(t.Context(), bytes.NewReader(Packed(t, "1.2.0")), api.StageOptions{Size: -1})
 		WantRefusal(t, err, Untrusted, archive.Unsigned)
 		if s, err := q.Status(t.Context()); err != nil || s.Unsigned {
 			t.Errorf("the status says that unsigned archives are allowed: %v, %v", s.Unsigned, err)
@@ -64,7 +65,8 @@ func TestStagingExecutesNothing(t *testing.T) {
 		binary := strings.Replace(Script("1.1.0"), "\n", "\n: > '"+mark+"'\n", 1)
 		p := m.Boot()
 		defer p.End()
-		if _, err := p.Stage(t.Context(), bytes.NewReader(PackedAs(t, "1.1.0", binary)), StageOptions{Size: -1}); err != nil {
+		if _, err := p.Stage(t.Context(), bytes.NewReader(PackedAs(t, "1.1.0", binary)),
+			api.StageOptions{Size: -1}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(mark); err == nil {

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -20,7 +22,7 @@ import (
 func stageUntil(t *testing.T, p *Proc, life time.Duration) {
 	t.Helper()
 	manifest := archive.Manifest{Product: "kvd", Version: "1.1.0", Counter: 1, Expires: time.Now().Add(life)}
-	if _, err := p.Stage(t.Context(), bytes.NewReader(PackedWith(t, manifest, Script("1.1.0"))), StageOptions{Size: -1}); err != nil {
+	if _, err := p.Stage(t.Context(), bytes.NewReader(PackedWith(t, manifest, Script("1.1.0"))), api.StageOptions{Size: -1}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -45,8 +47,8 @@ func TestExpiredWhileStaged(t *testing.T) {
 			if r := m.Run(); r.Status != tracking.Staged || m.Installed() != "1.0.0" {
 				t.Errorf("%s, with %s installed: %s", r.Status, m.Installed(), r.FinalState)
 			}
-			c, err := p.Check(t.Context(), CheckOptions{})
-			if err != nil || c.Ready || c.Checks[0].ID != "archive-expiry" || c.Checks[0].Result != Fail {
+			c, err := p.Check(t.Context(), api.CheckOptions{})
+			if err != nil || c.Ready || c.Checks[0].ID != "archive-expiry" || c.Checks[0].Result != api.Fail {
 				t.Errorf("check: ready %v, %+v, %v", c.Ready, c.Checks[0], err)
 			}
 			st, err := p.Status(t.Context())
@@ -67,16 +69,16 @@ func TestExpiresWhileWorking(t *testing.T) {
 		if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		is := func(ok func(tracking.Run) bool) {
+		is := func(ok func(runstate.Run) bool) {
 			if err := f.At("m1").Until(f.Ctx, ok); err != nil {
 				t.Fatal(err)
 			}
 		}
 		is(InState("m2", tracking.Rejoining))
-		if err := f.At("m1").Pause(f.Ctx, PauseOptions{}); err != nil {
+		if err := f.At("m1").Pause(f.Ctx, api.PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		is(func(r tracking.Run) bool { return len(r.Turns) == 0 })
+		is(func(r runstate.Run) bool { return len(r.Turns) == 0 })
 		const day = 24 * time.Hour // how long the start time of a run counts
 		f.Away = day + time.Hour   // the downtime
 		for id := range f.Machines {
@@ -86,7 +88,7 @@ func TestExpiresWhileWorking(t *testing.T) {
 		f.Away = time.Second
 		time.Sleep(day + time.Hour + time.Minute)
 		f.Once(InState("m4", tracking.Claimed), func() { f.At("m4").Kill(ErrKilled) })
-		if err := f.At("m1").Resume(f.Ctx, PauseOptions{}); err != nil {
+		if err := f.At("m1").Resume(f.Ctx, api.PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished {
@@ -120,7 +122,7 @@ func TestExpiredByTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		var p *Proc
-		m.Seen = func(r tracking.Run) {
+		m.Seen = func(r runstate.Run) {
 			if turn := r.Turn("m1"); turn == nil || turn.State != tracking.Claimed {
 				return
 			}

@@ -11,11 +11,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // AwaitStaged waits until every member has the archive of run. If a member lacks free space, waiting would not help, so
@@ -36,8 +38,8 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 		}()
 	}
 
-	var last tracking.Run
-	err = s.c.Record.Until(waiting, func(r tracking.Run) bool {
+	var last runstate.Run
+	err = s.c.Record.Until(waiting, func(r runstate.Run) bool {
 		last = r
 		return r.ID != run || r.Status != tracking.Staging
 	})
@@ -54,13 +56,13 @@ func (s *Stager) AwaitStaged(ctx context.Context, run string) (full *api.Refusal
 }
 
 // stagingOutcome returns a refusal unless current, the run in the record, shows that the run id was staged.
-func stagingOutcome(current *tracking.Run, id string) error {
+func stagingOutcome(current *runstate.Run, id string) error {
 	if current.ID != id || current.Status == tracking.None {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Unstaged,
 			Message: "the archive was removed while members were fetching it", Remedy: "stage it again"}
 	}
 	if current.Status == tracking.Failed && current.Staged.IsZero() {
-		refusal := api.RefuseArchive(&archive.Error{Reason: current.Reason})
+		refusal := situation.RefuseArchive(&archive.Error{Reason: current.Reason})
 		refusal.Member = current.FailedMember
 		refusal.Message = current.FinalState
 		refusal.Remedy = cmp.Or(refusal.Remedy, "fix the cause on "+current.FailedMember+", then stage it again")
@@ -107,7 +109,7 @@ func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run strin
 
 	for _, member := range members {
 		id := string(member.ID)
-		key := tracking.MemberKey(id)
+		key := runstate.MemberKey(id)
 		if keys != nil && !slices.Contains(keys, key) {
 			continue
 		}
@@ -116,7 +118,7 @@ func (s *Stager) findNoSpaceReport(ctx context.Context, keys []string, run strin
 		if err != nil {
 			return nil // the record is unavailable, so the other reports cannot be read either
 		}
-		report, err := tracking.DecodeReport(data)
+		report, err := runstate.DecodeReport(data)
 		if err != nil || report.Lacks == nil || report.Lacks.Run != run {
 			continue // this member has no readable complaint about run, but another one may
 		}

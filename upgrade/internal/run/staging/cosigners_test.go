@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -81,7 +82,7 @@ func TestCosignedReleaseStaysATarget(t *testing.T) {
 					return m.Boot()
 				}
 				p := boot("a", 1)
-				must(p.Stage(t.Context(), bytes.NewReader(release), StageOptions{}))
+				must(p.Stage(t.Context(), bytes.NewReader(release), api.StageOptions{}))
 				must(p.Start(t.Context(), StartOptions{}))
 				<-p.Ended
 				p = boot(c.first, 1)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -39,7 +40,7 @@ func (s *Stager) AwaitSweep(ctx context.Context) error {
 // sweepKey returns a string that changes whenever the archive store should be checked again for files to delete. It
 // covers the run, its archive, whether the run has ended, and whether the journal is idle. Prune deletes nothing until
 // the last two are true, and a turn or a trial can outlast its run.
-func (s *Stager) sweepKey(r tracking.Run) string {
+func (s *Stager) sweepKey(r runstate.Run) string {
 	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", r.LastGood, " ", !r.Ended.IsZero(), " ", s.c.Trust.Journal.Now().Idle())
 }
 
@@ -88,7 +89,7 @@ func (s *Stager) sweep(ctx context.Context) error {
 
 // referenced returns the stored files that a cleanup must keep for the run r: its archive, and the files unpacked from
 // it. It returns nil if they cannot be determined now, and the caller then deletes nothing.
-func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Digest]bool, error) {
+func (s *Stager) referenced(ctx context.Context, r runstate.Run) (map[archive.Digest]bool, error) {
 	if r.Archive.Digest == "" {
 		s.setVerified(archive.Verified{}) // forget the cached release, since the caller deletes all files
 		return map[archive.Digest]bool{}, nil

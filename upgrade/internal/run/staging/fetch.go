@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
@@ -22,7 +23,7 @@ type task struct {
 
 // startTask calls do in a new goroutine, as the background task for the run r. When do returns, it schedules the
 // deletion of unneeded archives and wakes the control loop.
-func (s *Stager) startTask(ctx context.Context, r *tracking.Run, do func(context.Context)) {
+func (s *Stager) startTask(ctx context.Context, r *runstate.Run, do func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &task{run: r.ID, cancel: cancel, done: make(chan struct{})}
 	s.mu.Lock()
@@ -50,7 +51,7 @@ func (s *Stager) currentTask() *task {
 }
 
 // CancelObsolete cancels the background download or wait for free space, unless the current run r still needs it.
-func (s *Stager) CancelObsolete(r *tracking.Run) {
+func (s *Stager) CancelObsolete(r *runstate.Run) {
 	current := s.currentTask()
 	if current == nil {
 		return
@@ -70,7 +71,7 @@ func (s *Stager) Close() {
 }
 
 // beginFetch starts fetching the archive of r in the background.
-func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
+func (s *Stager) beginFetch(ctx context.Context, r runstate.Run) {
 	s.startTask(ctx, &r, func(ctx context.Context) {
 		if s.fetch(ctx, r) == nil {
 			s.c.Log.Info("fetched the archive", "run", r.ID, "digest", r.Archive.Digest)
@@ -81,7 +82,7 @@ func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
 // fetchForRequest makes one attempt to fetch the archive of r, for an operator's request that needs it now. It acts
 // only if fleet members delay fetching until their wave, and this member lacks the archive. The error is an
 // *api.Refusal.
-func (s *Stager) fetchForRequest(ctx context.Context, r *tracking.Run) error {
+func (s *Stager) fetchForRequest(ctx context.Context, r *runstate.Run) error {
 	view := decide.View{Fleet: s.c.Shared != nil, Run: *r}
 	if !view.FetchesByWave() {
 		return nil
@@ -109,7 +110,7 @@ func (s *Stager) fetchForRequest(ctx context.Context, r *tracking.Run) error {
 
 // fetch gets the archive of r from the other members, however long that takes. It returns an error
 // only when ctx is done.
-func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
+func (s *Stager) fetch(ctx context.Context, r runstate.Run) error {
 	if s.c.Shared != nil {
 		return s.fetchShared(ctx, &r)
 	}
@@ -136,7 +137,7 @@ func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
 	}
 	return fetcher.Fetch(ctx, &r, func(reason, text string) {
 		if ctx.Err() == nil {
-			s.setLack(tracking.Lack{Run: r.ID, Reason: reason, Text: text})
+			s.setLack(runstate.Lack{Run: r.ID, Reason: reason, Text: text})
 		}
 	})
 }

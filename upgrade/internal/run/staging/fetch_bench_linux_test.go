@@ -22,8 +22,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -51,7 +52,7 @@ func BenchmarkReplicate(b *testing.B) {
 						b.Fatal(err)
 					}
 					defer f.Close()
-					if _, err := c.Members["m1"].Stage(b.Context(), f, upgrade.StageOptions{Size: -1}); err != nil {
+					if _, err := c.Members["m1"].Stage(b.Context(), f, api.StageOptions{Size: -1}); err != nil {
 						b.Fatal(err)
 					}
 				})
@@ -127,9 +128,9 @@ func emptyStores(c *Crowd) {
 			m.Blobs.Delete(context.Background(), info.Digest)
 		}
 	}
-	write(c, tracking.KeyRun, tracking.Run{}.Encode)
+	write(c, runstate.KeyRun, runstate.Run{}.Encode)
 	for id := range c.Members {
-		write(c, tracking.KeyMember+id, tracking.Report{}.Encode)
+		write(c, runstate.KeyMember+id, runstate.Report{}.Encode)
 	}
 }
 

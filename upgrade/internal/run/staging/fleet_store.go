@@ -10,16 +10,16 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
 // fetchShared copies the archive of r from the fleet's shared storage into the local store. It retries until ctx is
 // done, because the member that received the upload may still be writing the archive there. Lack of space and lasting
 // failures appear in this member's report.
-func (s *Stager) fetchShared(ctx context.Context, r *tracking.Run) error {
+func (s *Stager) fetchShared(ctx context.Context, r *runstate.Run) error {
 	began := time.Now()
 	failedWrites := 0 // writes that found the disk full although there seemed to be space
 	for attempt := 0; ; attempt++ {
@@ -49,19 +49,19 @@ func (s *Stager) fetchShared(ctx context.Context, r *tracking.Run) error {
 
 // reportSharedFailure adds err, a failure to fetch the archive of r from the shared storage, to this member's report.
 // Lack of space is reported at once, and any other failure only when it has lasted for a while.
-func (s *Stager) reportSharedFailure(r *tracking.Run, err error, lasted time.Duration) {
+func (s *Stager) reportSharedFailure(r *runstate.Run, err error, lasted time.Duration) {
 	switch {
 	case asNoSpace(err) != nil:
 		text := "cannot store the archive: " + err.Error()
-		s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: text})
+		s.setLack(runstate.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: text})
 	case lasted > 10*time.Second:
 		text := "cannot fetch the archive: " + err.Error()
-		s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: text})
+		s.setLack(runstate.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: text})
 	}
 }
 
 // copyShared copies a from the fleet's shared storage into the local store.
-func (w storeWriter) copyShared(ctx context.Context, a tracking.Archive) error {
+func (w storeWriter) copyShared(ctx context.Context, a runstate.Archive) error {
 	body, err := w.stager.c.Shared(ctx, archive.Digest(a.Digest))
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (w storeWriter) copyShared(ctx context.Context, a tracking.Archive) error {
 
 // Obtain makes one attempt to fetch and verify the release of r, which need not be the run in the record. A fleet
 // member uses it to catch up. The regular cleanup deletes nothing from the store until Unpin is called.
-func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, error) {
+func (s *Stager) Obtain(ctx context.Context, r runstate.Run) (archive.Verified, error) {
 	want := r.Archive
 	if limit := s.c.Trust.maxArchive(); want.Size > limit {
 		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive",
@@ -95,7 +95,7 @@ func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, 
 
 // verifyOrCopyShared verifies the archive want. If the store has no intact copy, it copies one from the fleet's shared
 // storage, and verifies that.
-func (w storeWriter) verifyOrCopyShared(ctx context.Context, want tracking.Archive) (archive.Verified, error) {
+func (w storeWriter) verifyOrCopyShared(ctx context.Context, want runstate.Archive) (archive.Verified, error) {
 	digest := archive.Digest(want.Digest)
 	release, _, err := w.verify(ctx, digest)
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 const raiseMaxArchive = "make the archive smaller, or raise Config.MaxArchive of the server"
@@ -54,7 +55,7 @@ func refuseUpload(err error) *api.Refusal {
 func RefuseArchive(err error) *api.Refusal {
 	var bad *archive.Error
 	if errors.As(err, &bad) {
-		return api.RefuseArchive(bad)
+		return situation.RefuseArchive(bad)
 	}
 	return refuseUpload(err)
 }

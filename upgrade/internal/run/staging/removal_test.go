@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -31,7 +32,7 @@ func TestRemovedMeanwhile(t *testing.T) {
 		p := c.Release("1.1.0", 1<<20)
 		go func() { _, err := c.Stage("m1", p); staged <- err }()
 		<-arrived
-		if err := c.Members["m2"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+		if err := c.Members["m2"].Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		WantRefusal(t, <-staged, upgrade.Conflict, "Unstaged")
@@ -49,7 +50,7 @@ func TestDownDuringRemoval(t *testing.T) {
 		}
 		m := c.Members["m3"]
 		m.Stop()
-		if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+		if err := c.Members["m1"].Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.Holds("m3", p); err != nil {
@@ -88,7 +89,7 @@ func TestRemovedWhileItIsWritten(t *testing.T) {
 			staged := make(chan error, 1)
 			go func() { _, err := c.Stage("m1", p); staged <- err }()
 			<-arrived
-			if err := c.Members["m2"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+			if err := c.Members["m2"].Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			emptyEverywhere(c) // m2 has swept

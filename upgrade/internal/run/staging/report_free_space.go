@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 const (
@@ -15,13 +15,13 @@ const (
 // A measurement is the free space for a new archive. Concurrent callers share one.
 type measurement struct {
 	done  chan struct{} // closed once the other fields are set
-	space *api.PeerRoom
+	space *peerapi.Room
 	at    time.Time
 }
 
 // FreeSpace returns the space available for a new archive, to be reported to other members. It returns nil if the space
 // is unknown or cannot be measured in time.
-func (s *Stager) FreeSpace(ctx context.Context) *api.PeerRoom {
+func (s *Stager) FreeSpace(ctx context.Context) *peerapi.Room {
 	if s.c.Machine.Store == "" {
 		return nil
 	}
@@ -64,6 +64,6 @@ func (s *Stager) measure(m *measurement) {
 	free, most, err := s.c.Machine.StoreCapacity(reclaimable)
 	m.at = time.Now()
 	if err == nil {
-		m.space = &api.PeerRoom{Free: free, Most: most}
+		m.space = &peerapi.Room{Free: free, Most: most}
 	}
 }

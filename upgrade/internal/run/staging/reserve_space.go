@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -33,7 +34,7 @@ type storeWriter struct {
 
 // writerFor returns a storeWriter that stores and verifies the archive of r, with the exceptions that r allows: a
 // skipped check of free space, no expiry check once staging is over, and an older release in a fleet's rollback.
-func (s *Stager) writerFor(r *tracking.Run) storeWriter {
+func (s *Stager) writerFor(r *runstate.Run) storeWriter {
 	return storeWriter{
 		stager:         s,
 		skipSpaceCheck: skipsSpace(r.Overrides),

@@ -19,11 +19,14 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // unit scales the disks and archives of these tests.
@@ -169,7 +172,7 @@ func TestDiskReserveIsKept(t *testing.T) {
 	d := newDisk(t, 32*unit)
 	c := CrowdWith(t, on(map[string]*disk{"m1": d}), "m1")
 	m := c.Members["m1"]
-	_, err := m.Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 * unit})
+	_, err := m.Stage(t.Context(), Unread{T: t}, api.StageOptions{Size: 31 * unit})
 	fullRefusal(t, err, "m1")
 	if d.puts.Load() > 0 {
 		t.Error("something was written for an archive that was known not to fit")
@@ -177,7 +180,7 @@ func TestDiskReserveIsKept(t *testing.T) {
 	_, err = c.Stage("m1", compressible(c, "1.1.0", 31*unit))
 	fullRefusal(t, err, "m1")
 	big := c.Release("1.1.0", 40*unit)
-	_, err = m.Stage(t.Context(), bytes.NewReader(big.Bytes), upgrade.StageOptions{Size: -1})
+	_, err = m.Stage(t.Context(), bytes.NewReader(big.Bytes), api.StageOptions{Size: -1})
 	if no := WantRefusal(t, err, upgrade.NoSpace, "StoreFull"); !strings.Contains(no.Message, "nearly full") {
 		t.Errorf("%s", no.Message)
 	}
@@ -189,7 +192,7 @@ func TestDiskReserveIsKept(t *testing.T) {
 		t.Error(err)
 	}
 	d.wantReserve()
-	if err := m.Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+	if err := m.Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	// The operator can skip that check.
@@ -197,7 +200,7 @@ func TestDiskReserveIsKept(t *testing.T) {
 	small := c.Release("1.1.0", unit/10)
 	_, err = c.Stage("m1", small)
 	fullRefusal(t, err, "m1")
-	if _, err := m.Stage(t.Context(), bytes.NewReader(small.Bytes), upgrade.StageOptions{Size: -1, Skip: []string{"store-space"}}); err != nil {
+	if _, err := m.Stage(t.Context(), bytes.NewReader(small.Bytes), api.StageOptions{Size: -1, Skip: []string{"store-space"}}); err != nil {
 		t.Error(err)
 	}
 }
@@ -208,7 +211,7 @@ func TestFreeSpaceOnEveryMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(t, 32*unit)
 		c := CrowdWith(t, on(map[string]*disk{"m3": d}), "m1", "m2", "m3")
-		_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 * unit})
+		_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, api.StageOptions{Size: 31 * unit})
 		fullRefusal(t, err, "m3")
 		_, err = c.Stage("m1", compressible(c, "1.1.0", 31*unit))
 		fullRefusal(t, err, "m3")
@@ -227,7 +230,7 @@ func withoutSpaceReports(m *Member) {
 		if !strings.HasSuffix(r.URL.Path, "/peer/report") {
 			return
 		}
-		var p upgrade.PeerReport
+		var p peerapi.Report
 		json.NewDecoder(resp.Body).Decode(&p)
 		p.Room = nil
 		b, _ := json.Marshal(p)
@@ -271,7 +274,7 @@ type cancelOnStage struct {
 
 func (l cancelOnStage) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	rev, err := l.Store.Swap(ctx, key, old, value)
-	if r, _ := tracking.DecodeRun(value); key == tracking.KeyRun && r.Status == tracking.Staging {
+	if r, _ := runstate.DecodeRun(value); key == runstate.KeyRun && r.Status == tracking.Staging {
 		l.gone()
 	}
 	return rev, err
@@ -297,7 +300,7 @@ func TestWaitsForFreeSpace(t *testing.T) {
 				withoutSpaceReports(c.Members["m1"])
 				empty := d.fill(20 * unit)
 				p := pack(c)
-				opt := upgrade.StageOptions{Size: int64(len(p.Bytes))}
+				opt := api.StageOptions{Size: int64(len(p.Bytes))}
 				if _, err := c.Members["m1"].Stage(ctx, bytes.NewReader(p.Bytes), opt); err == nil {
 					t.Fatal("staged without room")
 				}
@@ -367,18 +370,18 @@ func TestOldArchiveFreesSpace(t *testing.T) {
 // end puts on record that the run has ended.
 func end(c *Crowd, status tracking.Status) {
 	c.T.Helper()
-	data, rev, err := c.Record.Load(c.T.Context(), tracking.KeyRun)
+	data, rev, err := c.Record.Load(c.T.Context(), runstate.KeyRun)
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	r, err := tracking.DecodeRun(data)
+	r, err := runstate.DecodeRun(data)
 	if err != nil {
 		c.T.Fatal(err)
 	}
 	r.Status = status
 	r.Rev++
 	if data, err = r.Encode(); err == nil {
-		_, err = c.Record.Swap(c.T.Context(), tracking.KeyRun, rev, data)
+		_, err = c.Record.Swap(c.T.Context(), runstate.KeyRun, rev, data)
 	}
 	if err != nil {
 		c.T.Fatal(err)

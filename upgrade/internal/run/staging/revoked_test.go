@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -36,7 +37,7 @@ func TestPreviousBinaryWithRevokedKey(t *testing.T) {
 		trusted = trusted[1:]
 		p = m.Boot()
 		wantRevoked(stolen.ID())
-		if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := p.Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		<-p.Ended

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -57,8 +57,8 @@ func (u *Upload) VerifySupply(ctx context.Context, v *decide.View) (*archive.Rel
 }
 
 // Describe returns the record's description of rel, whose archive has the digest d.
-func Describe(d archive.Digest, rel archive.Release) tracking.Archive {
-	return tracking.Archive{
+func Describe(d archive.Digest, rel archive.Release) runstate.Archive {
+	return runstate.Archive{
 		Digest:   string(d),
 		Sums:     string(rel.Sums),
 		Size:     rel.Size,

@@ -10,8 +10,10 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -44,7 +46,7 @@ func upload(t *testing.T, p *Proc, version string, counter uint64, key archive.P
 		Product: "kvd", Program: "kvd", Version: version, Counter: counter, Key: key, Unsigned: key.IsZero(),
 		Files: map[string][]byte{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": []byte(Script(version))},
 	})
-	_, err := p.Stage(t.Context(), bytes.NewReader(pack.Bytes), StageOptions{Size: int64(len(pack.Bytes))})
+	_, err := p.Stage(t.Context(), bytes.NewReader(pack.Bytes), api.StageOptions{Size: int64(len(pack.Bytes))})
 	return err
 }
 
@@ -106,7 +108,7 @@ func TestEndlessUpload(t *testing.T) {
 		p := m.Boot()
 		defer p.End()
 		body := &zeros{end: 10 * most}
-		_, err := p.Stage(t.Context(), body, StageOptions{Size: -1})
+		_, err := p.Stage(t.Context(), body, api.StageOptions{Size: -1})
 		WantRefusal(t, err, TooLarge, "ArchiveTooLarge")
 		if body.read > 2*most {
 			t.Errorf("%d bytes were read, where %d are allowed", body.read, most)
@@ -144,8 +146,8 @@ func TestRemovedKey(t *testing.T) {
 		if _, err := p.Start(t.Context(), StartOptions{}); err == nil {
 			t.Error("it is installed all the same")
 		}
-		var r tracking.Run
-		err := p.Until(p.Ctx, func(now tracking.Run) bool { r = now; return r.Status == tracking.Failed })
+		var r runstate.Run
+		err := p.Until(p.Ctx, func(now runstate.Run) bool { r = now; return r.Status == tracking.Failed })
 		if err != nil || r.Reason != archive.UnknownKey || !strings.Contains(r.FinalState, stolen.ID()) || !strings.Contains(r.FinalState, "Next: sign the release with enough trusted keys") {
 			t.Errorf("%s: %s; %v", r.Reason, r.FinalState, err)
 		}
@@ -176,7 +178,7 @@ func TestTrustSurvivesRollback(t *testing.T) {
 		m := trusting(t, key)
 		p := install(t, m, m.Boot(), "1.1.0", 5, key)
 		p = install(t, m, p, "1.2.0", 6, key)
-		if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
+		if _, err := p.Rollback(t.Context(), api.RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		<-p.Ended
@@ -205,7 +207,7 @@ func TestLatchWaitsForTheEnd(t *testing.T) {
 		<-p.Ended
 		q := m.Boot() // the new binary, which has joined but is not accepted yet
 		defer q.End()
-		if err := q.Until(t.Context(), func(r tracking.Run) bool {
+		if err := q.Until(t.Context(), func(r runstate.Run) bool {
 			return r.Turn(m.ID) != nil && r.Turn(m.ID).State == tracking.Rejoining
 		}); err != nil {
 			t.Fatal(err)

@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -22,7 +23,7 @@ func TestWaitersDoNotDelayShutdown(t *testing.T) {
 		m, p := Begun(t, func(c *Config) { c.MinHealthy = time.Hour })
 		<-p.Ended // restarts into the new binary, which is on trial
 		p = m.Boot()
-		if err := p.Until(t.Context(), func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "Soaking" }); err != nil {
+		if err := p.Until(t.Context(), func(r runstate.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "Soaking" }); err != nil {
 			t.Fatal(err)
 		}
 		blob, _, err := p.PeerBlob(t.Context(), archive.Digest(m.Run().Archive.Digest))
@@ -56,7 +57,7 @@ func TestUploadEndsWithTheServer(t *testing.T) {
 		body, send := io.Pipe()
 		ended := make(chan error, 1)
 		go func() {
-			_, err := p.Stage(t.Context(), body, StageOptions{Size: 1 << 20})
+			_, err := p.Stage(t.Context(), body, api.StageOptions{Size: 1 << 20})
 			body.Close()
 			ended <- err
 		}()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
@@ -39,7 +40,7 @@ type Config struct {
 	Shared func(context.Context, archive.Digest) (io.ReadCloser, error)
 
 	// Prune is called at each sweep, to delete other files that the current run makes obsolete.
-	Prune func(context.Context, tracking.Run)
+	Prune func(context.Context, runstate.Run)
 }
 
 // A Logger logs a message with alternating keys and values.
@@ -108,7 +109,7 @@ func (s *Stager) setVerified(rel archive.Verified) {
 
 // Release returns the release of r, and verifies it first unless this process has already done so. It serves operators'
 // requests, so the error is an *api.Refusal.
-func (s *Stager) Release(ctx context.Context, r *tracking.Run) (archive.Verified, error) {
+func (s *Stager) Release(ctx context.Context, r *runstate.Run) (archive.Verified, error) {
 	if rel := s.Verified(); isReleaseOf(r, rel) {
 		return rel, nil
 	}
@@ -123,7 +124,7 @@ func (s *Stager) Release(ctx context.Context, r *tracking.Run) (archive.Verified
 }
 
 // isReleaseOf reports whether rel is the release of r.
-func isReleaseOf(r *tracking.Run, rel archive.Verified) bool {
+func isReleaseOf(r *runstate.Run, rel archive.Verified) bool {
 	return !rel.IsZero() && string(rel.Release().Sums) == r.Archive.Sums
 }
 

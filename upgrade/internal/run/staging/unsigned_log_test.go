@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -47,7 +48,7 @@ func TestUnsignedIsLogged(t *testing.T) {
 				t.Errorf("%s, before an unsigned one came:\n%s", id, log.b.String())
 			}
 		}
-		if err := c.Members["m2"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+		if err := c.Members["m2"].Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		unsigned := archivetest.Pack(t,

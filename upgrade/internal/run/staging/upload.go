@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/sched"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -27,7 +28,7 @@ type Upload struct {
 	end    func()
 
 	// Set by Store:
-	previous tracking.Run // the run that was in the record before the upload
+	previous runstate.Run // the run that was in the record before the upload
 	digest   archive.Digest
 }
 
@@ -82,7 +83,7 @@ func (u *Upload) Needs() (int64, error) {
 
 // Store reads the body into the store, and returns its digest. The archive of the run previous may
 // be deleted to make space.
-func (u *Upload) Store(ctx context.Context, previous *tracking.Run) (archive.Digest, error) {
+func (u *Upload) Store(ctx context.Context, previous *runstate.Run) (archive.Digest, error) {
 	u.previous = *previous
 	w := u.writer()
 	if err := w.ensureSpace(ctx, nil, max(u.opt.Size, 0), 1); err != nil {

@@ -7,17 +7,17 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/faultstore"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // The disk is not blamed for a lack of descriptors, during the upload or after it.
 func TestUploadWithoutDescriptors(t *testing.T) {
-	for _, op := range []archivetest.Op{archivetest.Put, archivetest.Open} {
+	for _, op := range []faultstore.Op{faultstore.Put, faultstore.Open} {
 		synctest.Test(t, func(t *testing.T) {
 			m := NewMachine(t)
-			store := archivetest.NewFaulty(m.Blobs, archivetest.Fault{Op: op, Err: syscall.EMFILE})
+			store := faultstore.NewFaulty(m.Blobs, faultstore.Fault{Op: op, Err: syscall.EMFILE})
 			m.Edit = func(c *Config) { c.Archives = store }
 			p := m.Boot()
 			defer p.End()

@@ -9,15 +9,15 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/sched"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // progress is this member's progress in getting the release of one run.
 type progress struct {
 	run       string
-	lacks     *tracking.Lack // why the release is not held
+	lacks     *runstate.Lack // why the release is not held
 	lost      bool           // the archive was missing from the store, or was rejected
 	installed bool           // this member runs the release, which counts as holding it
 	corrupt   int            // how often the stored archive was corrupt
@@ -42,7 +42,7 @@ const maxCorrupt = 3
 //
 // If this member can never hold the release, rejected gives the reason. The caller then fails the turn or the run, or
 // calls Reject. An error may be temporary.
-func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.Lack, err error) {
+func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *runstate.Lack, err error) {
 	run := decide.WithArchive(v.Run)
 	digest := archive.Digest(run.Archive.Digest)
 	release, need, err := s.writerFor(&run).verify(ctx, digest)
@@ -69,8 +69,8 @@ func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.L
 // handleUnverified reacts to an archive of run whose verification has failed with cause: it fetches the archive, waits
 // for free space, or rejects it. need is the space that unpacking takes, if known. rejected is set if this member can
 // never hold the release. An error may be temporary.
-func (s *Stager) handleUnverified(ctx context.Context, v *decide.View, run *tracking.Run, need archive.Unpacking,
-	cause error) (rejected *tracking.Lack, err error) {
+func (s *Stager) handleUnverified(ctx context.Context, v *decide.View, run *runstate.Run, need archive.Unpacking,
+	cause error) (rejected *runstate.Lack, err error) {
 	remedy := s.diagnoseUnverified(ctx, v, run, cause)
 	if ctx.Err() != nil {
 		return nil, cause
@@ -81,7 +81,7 @@ func (s *Stager) handleUnverified(ctx context.Context, v *decide.View, run *trac
 		return s.fetchOrReject(ctx, run), nil
 	case remedyAwaitSpace:
 		full := asNoSpace(cause)
-		s.setLack(tracking.Lack{Run: run.ID, Reason: full.Reason, Text: "cannot unpack the archive: " + full.Message})
+		s.setLack(runstate.Lack{Run: run.ID, Reason: full.Reason, Text: "cannot unpack the archive: " + full.Message})
 		s.startTask(ctx, run, func(ctx context.Context) { s.writerFor(run).awaitSpace(ctx, need) })
 		return nil, nil
 	case remedyDeleteCopy:
@@ -93,7 +93,7 @@ func (s *Stager) handleUnverified(ctx context.Context, v *decide.View, run *trac
 		return rejection(run, cause), nil
 	default:
 		reason := refuseUpload(cause).Reason
-		s.setLack(tracking.Lack{Run: run.ID, Reason: reason, Text: "cannot unpack the archive: " + cause.Error()})
+		s.setLack(runstate.Lack{Run: run.ID, Reason: reason, Text: "cannot unpack the archive: " + cause.Error()})
 		return nil, fmt.Errorf("upgrade: get the release: %w", cause)
 	}
 }
@@ -111,7 +111,7 @@ const (
 
 // diagnoseUnverified chooses the remedy for an archive of run whose verification has failed with cause, and notes a
 // missing or corrupt copy in this member's progress.
-func (s *Stager) diagnoseUnverified(ctx context.Context, v *decide.View, run *tracking.Run, cause error) archiveRemedy {
+func (s *Stager) diagnoseUnverified(ctx context.Context, v *decide.View, run *runstate.Run, cause error) archiveRemedy {
 	missing := errors.Is(cause, fs.ErrNotExist)
 	invalid := errors.As(cause, new(*archive.Error)) || errors.Is(cause, archive.ErrDigest)
 	fetchable := !v.Standalone() || v.Fleet // another member or the fleet's shared storage can supply a copy
@@ -142,7 +142,7 @@ func (s *Stager) diagnoseUnverified(ctx context.Context, v *decide.View, run *tr
 }
 
 // fetchOrReject starts fetching the archive of run, or returns a rejection if it is too large for this member.
-func (s *Stager) fetchOrReject(ctx context.Context, run *tracking.Run) *tracking.Lack {
+func (s *Stager) fetchOrReject(ctx context.Context, run *runstate.Run) *runstate.Lack {
 	limit := s.c.Trust.maxArchive()
 	if run.Archive.Size > limit {
 		return rejection(run, &archive.Error{Reason: archive.TooLarge, Limit: "Config.MaxArchive",
@@ -154,19 +154,20 @@ func (s *Stager) fetchOrReject(ctx context.Context, run *tracking.Run) *tracking
 }
 
 // rejection returns the report that this member has refused or lost the archive of r, because of the error why.
-func rejection(r *tracking.Run, why error) *tracking.Lack {
+func rejection(r *runstate.Run, why error) *runstate.Lack {
 	var bad *archive.Error
 	if errors.As(why, &bad) {
-		return &tracking.Lack{Run: r.ID, Reason: bad.Reason, Text: NotAccepted + why.Error(), Refused: true}
+		return &runstate.Lack{Run: r.ID, Reason: bad.Reason, Text: NotAccepted + why.Error(), Refused: true}
 	}
-	return &tracking.Lack{Run: r.ID, Reason: reasons.ArchiveLost, Text: "does not have the release: " + why.Error(), Refused: true}
+	return &runstate.Lack{Run: r.ID, Reason: reasons.ArchiveLost, Text: "does not have the release: " + why.Error(),
+		Refused: true}
 }
 
 // Reject adds why, a rejection returned by Hold, to this member's report, and returns true. The exception is a member
 // that already runs the binary in the archive: it counts as holding the release, and Reject returns false. Signatures
 // do not matter then, because nothing is installed, and a new binary may trust other keys than those that signed its
 // own release.
-func (s *Stager) Reject(ctx context.Context, v *decide.View, why tracking.Lack) bool {
+func (s *Stager) Reject(ctx context.Context, v *decide.View, why runstate.Lack) bool {
 	if !s.runsRelease(ctx, v) {
 		s.setLack(why)
 		return true
@@ -179,7 +180,7 @@ func (s *Stager) Reject(ctx context.Context, v *decide.View, why tracking.Lack) 
 
 // setLack records why this member does not have the release, for its next report. If the reason is new, setLack logs it
 // and wakes the control loop.
-func (s *Stager) setLack(lack tracking.Lack) {
+func (s *Stager) setLack(lack runstate.Lack) {
 	s.mu.Lock()
 	p := s.progressOf(lack.Run)
 	changed := p.lacks == nil || p.lacks.Reason != lack.Reason

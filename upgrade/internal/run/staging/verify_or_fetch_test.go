@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -166,7 +167,7 @@ func TestRefusedByOne(t *testing.T) {
 		if r.Status != tracking.Failed || r.FailedMember != "m3" || r.Reason != archive.UnknownKey {
 			t.Errorf("run %s %s %s: %s", r.Status, r.FailedMember, r.Reason, r.FinalState)
 		}
-		if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+		if err := c.Members["m1"].Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		emptyEverywhere(c)
@@ -208,7 +209,7 @@ func TestRestagedArchiveIsFetchedAgain(t *testing.T) {
 		if _, err := c.Stage("m1", p); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Members["m1"].Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
+		if err := c.Members["m1"].Unstage(t.Context(), api.UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		emptyEverywhere(c)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -34,7 +35,7 @@ type CheckConfig struct {
 type Checker struct {
 	Parts
 	c    CheckConfig
-	last atomic.Pointer[tracking.Checked]
+	last atomic.Pointer[runstate.Checked]
 }
 
 // NewChecker returns a Checker that has no result yet.
@@ -45,10 +46,10 @@ func NewChecker(p Parts, c CheckConfig) *Checker {
 
 // SetResult stores the result of this machine's checks for a run, replacing any earlier one. The member's next report
 // publishes it to the coordinator.
-func (c *Checker) SetResult(result tracking.Checked) { c.last.Store(&result) }
+func (c *Checker) SetResult(result runstate.Checked) { c.last.Store(&result) }
 
 // result returns the result of the checks for run, or nil if this process has not run them.
-func (c *Checker) result(run string) *tracking.Checked {
+func (c *Checker) result(run string) *runstate.Checked {
 	if r := c.last.Load(); r != nil && r.Run == run {
 		return r
 	}
@@ -89,7 +90,7 @@ func (c *Checker) KeepsCapabilities(ctx context.Context, skip []string) error {
 }
 
 // restartable returns a refusal unless the server could start again now.
-func (c *Checker) restartable(ctx context.Context, r *tracking.Run) error {
+func (c *Checker) restartable(ctx context.Context, r *runstate.Run) error {
 	m := c.machine(r.Overrides)
 	m.Rollback = r.Kind == tracking.KindRollback
 	return m.Restartable(ctx)
@@ -122,9 +123,9 @@ func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []st
 }
 
 // ForRun runs all checks for the run with that ID, and briefly starts the binary of rel. It returns a summary for this
-// member's report, and the individual checks. Failures appear only in the returned checks, not in the tracking.Checked.
+// member's report, and the individual checks. Failures appear only in the returned checks, not in the runstate.Checked.
 func (c *Checker) ForRun(ctx context.Context, v *decide.View, run string, rel archive.Verified,
-	skip []string) (tracking.Checked, []api.Check) {
+	skip []string) (runstate.Checked, []api.Check) {
 	m := c.machineFor(rel, waiveIfOutdated(v, skip))
 	m.Ready = c.Health.Ready
 	return c.checkRelease(ctx, m, run, rel)
@@ -142,8 +143,8 @@ func waiveIfOutdated(v *decide.View, skip []string) []string {
 // checkRelease runs the checks of m, including a probe of the binary in rel. It returns the facts about that binary for
 // this member's report, and the individual checks.
 func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run string,
-	rel archive.Verified) (tracking.Checked, []api.Check) {
-	result := tracking.Checked{Run: run, Traffic: c.Canary.HasTraffic()}
+	rel archive.Verified) (runstate.Checked, []api.Check) {
+	result := runstate.Checked{Run: run, Traffic: c.Canary.HasTraffic()}
 	if !rel.IsZero() {
 		result.Target = string(c.Trust.BinaryIn(rel.Release()).Digest)
 	}
@@ -176,7 +177,7 @@ func usesBinarySpelling(declared, answered string) bool {
 
 // checkUpgrade checks this machine and the release for the upgrade in progress. It returns the result for this member's
 // report, including any failure.
-func (c *Checker) checkUpgrade(ctx context.Context, v *decide.View) tracking.Checked {
+func (c *Checker) checkUpgrade(ctx context.Context, v *decide.View) runstate.Checked {
 	rel := c.Release()
 	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, WaiveIfAutomatic(v.Run.By, v.Run.Overrides))
 	c.keepProbeOutput(v.Run.ID, checks)

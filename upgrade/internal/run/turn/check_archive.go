@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -19,11 +20,11 @@ import (
 // checkRollbackFromArchive checks a fleet member that lacks the binary for the rollback run, and must install it from
 // an archive. listed is the record's description of that archive. Until the archive is fetched, only some checks are
 // possible, and the result is zero if they pass.
-func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, run *tracking.Run,
-	listed tracking.Archive, skip []string) (tracking.Checked, *api.Refusal) {
+func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, run *runstate.Run,
+	listed runstate.Archive, skip []string) (runstate.Checked, *api.Refusal) {
 	held := c.Release() // the release that this member has verified, which may be zero or another one
 	fetched := run.Status == tracking.Working && !held.IsZero() && string(held.Release().Sums) == listed.Sums
-	resultIfRefused := tracking.Checked{Run: run.ID, Target: v.Local.Digest}
+	resultIfRefused := runstate.Checked{Run: run.ID, Target: v.Local.Digest}
 
 	var err error
 	if fetched {
@@ -43,7 +44,7 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, 
 		return resultIfRefused, refusal
 	}
 	if !fetched {
-		return tracking.Checked{}, nil // the remaining checks need the archive
+		return runstate.Checked{}, nil // the remaining checks need the archive
 	}
 
 	return c.checkMachineForArchive(ctx, run, held, listed.Version, skip)
@@ -51,8 +52,8 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, 
 
 // checkMachineForArchive runs the same checks on release, the fetched archive of the version to, as a rollback to the
 // previous binary runs on that binary.
-func (c *Checker) checkMachineForArchive(ctx context.Context, run *tracking.Run, release archive.Verified, to string,
-	skip []string) (tracking.Checked, *api.Refusal) {
+func (c *Checker) checkMachineForArchive(ctx context.Context, run *runstate.Run, release archive.Verified, to string,
+	skip []string) (runstate.Checked, *api.Refusal) {
 	machine := c.machineFor(release, skip)
 	machine.Withdrawn = nil
 	machine.Rollback = true
@@ -69,7 +70,7 @@ func (c *Checker) checkMachineForArchive(ctx context.Context, run *tracking.Run,
 
 // admitFetched returns an error unless this machine may install release as the target of the rollback run. listed is
 // the version under which the record lists the archive.
-func (c *Checker) admitFetched(run *tracking.Run, release archive.Verified, listed string) error {
+func (c *Checker) admitFetched(run *runstate.Run, release archive.Verified, listed string) error {
 	admitErr := c.Trust.Admit(run, release)
 
 	signed := release.Release().Manifest.Version

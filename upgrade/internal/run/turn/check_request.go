@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -144,7 +145,7 @@ func (c *Checker) candidate(ctx context.Context, v *decide.View,
 }
 
 // admitStaged returns the release that is staged for run, or an error if this machine lacks it or may not install it.
-func (c *Checker) admitStaged(ctx context.Context, run *tracking.Run) (archive.Release, error) {
+func (c *Checker) admitStaged(ctx context.Context, run *runstate.Run) (archive.Release, error) {
 	staged, err := c.Staging.Release(ctx, run)
 	if err != nil {
 		return archive.Release{}, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -21,16 +22,16 @@ import (
 // ForRollback checks this machine for the rollback r, before r is written to the record. The rollback may still be
 // refused, so this ends no trial. If a trial prevents the check, the result is zero, and the member runs the check
 // later.
-func (c *Checker) ForRollback(ctx context.Context, v *decide.View, r *tracking.Run,
-	skip []string) (tracking.Checked, *api.Refusal) {
+func (c *Checker) ForRollback(ctx context.Context, v *decide.View, r *runstate.Run,
+	skip []string) (runstate.Checked, *api.Refusal) {
 	// A stalled control loop cannot roll back. A fleet can continue without this member.
 	stalled, _ := c.Life.Stalled()
 	if stalled != nil && !c.c.InFleet {
-		return tracking.Checked{Run: r.ID, Reason: stalled.Reason, Text: stalled.Message}, stalled
+		return runstate.Checked{Run: r.ID, Reason: stalled.Reason, Text: stalled.Message}, stalled
 	}
 
 	if c.trialBlocks(r) {
-		return tracking.Checked{}, nil
+		return runstate.Checked{}, nil
 	}
 	return c.checkRollback(ctx, v, *r, skip)
 }
@@ -39,9 +40,9 @@ func (c *Checker) ForRollback(ctx context.Context, v *decide.View, r *tracking.R
 // report.
 func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api.CheckReport,
 	opt api.CheckOptions) api.CheckReport {
-	rollback := tracking.Run{
+	rollback := runstate.Run{
 		Kind:    tracking.KindRollback,
-		Archive: tracking.Archive{Version: opt.Rollback},
+		Archive: runstate.Archive{Version: opt.Rollback},
 		Rules:   tracking.Rules{RestoreData: opt.RestoreData},
 	}
 	result, refusal := c.ForRollback(ctx, v, &rollback, opt.Skip)
@@ -59,8 +60,8 @@ func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api
 // checkRollback checks that this machine can roll back to the target version of rollback, a run that need not be in
 // the record yet. A refusal is also copied into the result. The result is zero if a fleet member has to fetch the
 // archive first.
-func (c *Checker) checkRollback(ctx context.Context, v *decide.View, rollback tracking.Run,
-	skip []string) (tracking.Checked, *api.Refusal) {
+func (c *Checker) checkRollback(ctx context.Context, v *decide.View, rollback runstate.Run,
+	skip []string) (runstate.Checked, *api.Refusal) {
 	releaseTarget := c.Binaries.HoldTarget()
 	defer releaseTarget()
 
@@ -88,7 +89,7 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, rollback tr
 }
 
 // checkedWithRefusal returns result with the reason, the text and the failed check of refusal.
-func checkedWithRefusal(result tracking.Checked, refusal *api.Refusal) tracking.Checked {
+func checkedWithRefusal(result runstate.Checked, refusal *api.Refusal) runstate.Checked {
 	result.Reason = refusal.Reason
 	result.Text = refusal.Message
 	result.Check = soleFailedCheck(refusal)
@@ -100,10 +101,10 @@ func checkedWithRefusal(result tracking.Checked, refusal *api.Refusal) tracking.
 
 // checkRollbackToPrevious checks that the previous binary is the target of the rollback run, and that this machine can
 // roll back to it. A member that already runs the target version passes. The caller has called Binaries.HoldTarget.
-func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, run *tracking.Run,
-	skip []string) (tracking.Checked, *api.Refusal) {
+func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, run *runstate.Run,
+	skip []string) (runstate.Checked, *api.Refusal) {
 	// Target is the binary that this member will run. It stays the running one unless a rollback target is found.
-	result := tracking.Checked{Run: run.ID, Target: v.Local.Digest}
+	result := runstate.Checked{Run: run.ID, Target: v.Local.Digest}
 	target, why := rollbackTarget(c.journal(), run, archive.Digest(v.Local.Digest), v.Local.Version)
 	if why != "" {
 		return result, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, run.Archive.Version))
@@ -140,7 +141,7 @@ func (c *Checker) selectTarget(ctx context.Context, v *decide.View, version stri
 
 // rollbackTarget looks up in the journal saved which previous binary the rollback run would restore. If target is nil,
 // why explains why the member cannot roll back, or is "" if it already runs the target version.
-func rollbackTarget(saved journal.Journal, run *tracking.Run, runningDigest archive.Digest,
+func rollbackTarget(saved journal.Journal, run *runstate.Run, runningDigest archive.Digest,
 	runningVersion string) (target *journal.RollbackTarget, why string) {
 	wantedVersion := run.Archive.Version
 

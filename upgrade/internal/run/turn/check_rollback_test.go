@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -116,11 +117,11 @@ func TestRollbackTargetFromJournal(t *testing.T) {
 			view := new(decide.View)
 			view.Local.Version = tt.running
 			view.Local.Digest = "d" + tt.running
-			rollback := &tracking.Run{
+			rollback := &runstate.Run{
 				Kind:       tracking.KindRollback,
 				RollbackOf: "R1",
 				From:       "2",
-				Archive:    tracking.Archive{Version: tt.target},
+				Archive:    runstate.Archive{Version: tt.target},
 			}
 
 			got, _ := checker.ForRollback(t.Context(), view, rollback, nil)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -47,7 +47,7 @@ func (t *Turn) hasAbandonedTurnToClose() bool {
 
 // NoteEnded records in the journal which runs have ended, given the current run. Restoring a backup rewinds the record
 // but not the journal, so the member can recognize an old run that reappears.
-func (t *Turn) NoteEnded(current *tracking.Run) {
+func (t *Turn) NoteEnded(current *runstate.Run) {
 	saved := t.journal()
 	if saved.Broken != nil || t.Started.Program.Path == "" {
 		return // there is no journal to write
@@ -80,8 +80,8 @@ func (t *Turn) NoteEnded(current *tracking.Run) {
 
 // Pruner returns the function for staging.Config.Prune, which deletes the old binaries and data copies that no rollback
 // can use any more.
-func Pruner(set *binaries.Set, data *Data, log Logger) func(context.Context, tracking.Run) {
-	return func(ctx context.Context, r tracking.Run) {
+func Pruner(set *binaries.Set, data *Data, log Logger) func(context.Context, runstate.Run) {
+	return func(ctx context.Context, r runstate.Run) {
 		if err := set.Prune(ctx, r); err != nil && ctx.Err() == nil {
 			log.Warn("cannot prune the kept binaries", "error", err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -25,7 +26,7 @@ func TestOutputOfAProbe(t *testing.T) {
 		const failIfBroken = `if [ -e "${0%/*}/broken" ]; then echo password=secret; exit 1; fi`
 		script := strings.Replace(Script("1.1.0"), "\n", "\n"+failIfBroken+"\n", 1)
 		release := strings.NewReader(string(PackedAs(t, "1.1.0", script)))
-		_, err = cluster.At("m1").Stage(cluster.Ctx, release, upgrade.StageOptions{Size: -1})
+		_, err = cluster.At("m1").Stage(cluster.Ctx, release, api.StageOptions{Size: -1})
 		must(t, err)
 		cluster.Rest()
 

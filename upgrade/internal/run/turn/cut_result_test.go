@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -112,7 +114,7 @@ func TestCutWorkIsInTheResult(t *testing.T) {
 
 			cluster.Install("1.1.0")
 			if tt.rollback {
-				cluster.RollsBack("m1", RollbackOptions{})
+				cluster.RollsBack("m1", api.RollbackOptions{})
 			}
 			cluster.Restart() // nothing is reported twice
 
@@ -154,7 +156,7 @@ func TestCutWorkAfterTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := NewCluster(t, "m1")
 		first := cluster.Install("1.1.0")
-		addCutLine := func(run *tracking.Run) bool {
+		addCutLine := func(run *runstate.Run) bool {
 			run.Add(time.Now(), "m1", decide.LineCut, "closed a session")
 			return true
 		}
@@ -170,7 +172,7 @@ func TestCutWorkAfterTheRun(t *testing.T) {
 			synctest.Wait()
 		}
 		cutInHistory := func() *tracking.CutWork {
-			history, err := tracking.DecodeHistory(cluster.BackUp()[tracking.KeyHistory])
+			history, err := runstate.DecodeHistory(cluster.BackUp()[runstate.KeyHistory])
 			must(t, err)
 			return history.Runs[0].Cut
 		}
@@ -256,7 +258,7 @@ func TestLongStop(t *testing.T) {
 		}
 	}
 
-	wantFinishedWithoutCut := func(t *testing.T, run tracking.Run) {
+	wantFinishedWithoutCut := func(t *testing.T, run runstate.Run) {
 		t.Helper()
 		wantFinished(t, run)
 		if run.Cut != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -51,8 +51,8 @@ func (t *Turn) ReportCuts(ctx context.Context) {
 
 // addCut adds aborted work to the transcript of its run, and reports whether it succeeded.
 func (t *Turn) addCut(ctx context.Context, cut journal.Cut) bool {
-	v := &decide.View{Run: tracking.Run{ID: cut.Run}}
-	return t.addLineAndEdit(ctx, v, decide.LineCut, cut.Text, func(run *tracking.Run) {
+	v := &decide.View{Run: runstate.Run{ID: cut.Run}}
+	return t.addLineAndEdit(ctx, v, decide.LineCut, cut.Text, func(run *runstate.Run) {
 		if cut.Jobs {
 			run.MarkCutJobs()
 		}

@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -56,9 +58,9 @@ func deadlocked(t *testing.T, flaw flaw, ids ...string) *Cluster {
 }
 
 // rollBackFor asks for a rollback, and returns the run after d.
-func rollBackFor(cluster *Cluster, d time.Duration) tracking.Run {
+func rollBackFor(cluster *Cluster, d time.Duration) runstate.Run {
 	cluster.T.Helper()
-	_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{})
+	_, err := cluster.At("m1").Rollback(cluster.Ctx, api.RollbackOptions{})
 	cluster.Must(err)
 	time.Sleep(d)
 	return cluster.Machines["m1"].Run()
@@ -175,7 +177,7 @@ func TestCatchUpRollbackDespiteHooks(t *testing.T) {
 		fleet.Upgrade("a", "1.1.0")
 		fleet.Terminate("c")
 		lock.Store(true)
-		_, err := fleet.At("a").Rollback(fleet.Ctx, RollbackOptions{})
+		_, err := fleet.At("a").Rollback(fleet.Ctx, api.RollbackOptions{})
 		must(t, err)
 		fleet.Ends(tracking.Finished)
 
@@ -228,7 +230,7 @@ func TestRollbackRefusedByTimeout(t *testing.T) {
 			c.Readable = func(ctx context.Context, _ string) error { return lock.hook(ctx) }
 		}, "m1")
 
-		wantRollbackRefused(t, cluster, RollbackOptions{},
+		wantRollbackRefused(t, cluster, api.RollbackOptions{},
 			Refusal{Reason: reasons.DataNotReadable, Member: "m1", Remedy: "restart that server"})
 	})
 
@@ -285,11 +287,11 @@ func TestStalledEngineRefusesRollback(t *testing.T) {
 			t.Fatal("the loop does not count as stalled after 4m, want it to after 3m30s")
 		}
 
-		wantRollbackRefused(t, cluster, RollbackOptions{Now: true},
+		wantRollbackRefused(t, cluster, api.RollbackOptions{Now: true},
 			Refusal{Reason: reasons.NotRunning, Member: "m1", Remedy: "put-back"})
 
 		// Another member gets the same answer.
-		report, err := cluster.At("m1").Check(cluster.Ctx, CheckOptions{Here: true, Rollback: "1.0.0"})
+		report, err := cluster.At("m1").Check(cluster.Ctx, api.CheckOptions{Here: true, Rollback: "1.0.0"})
 		must(t, err)
 		wantEqual(t, "reason of the rollback check", report.Rollback.Reason, reasons.NotRunning)
 	})

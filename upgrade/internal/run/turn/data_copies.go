@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -178,7 +179,7 @@ func (d *Data) completeRestore(v *decide.View) error {
 
 // addOutcome adds to next, the next state of v.Run, what a rollback did with this member's data. It acts only in the
 // step in which the member reports that it has rolled back.
-func (d *Data) addOutcome(v *decide.View, next *tracking.Run) {
+func (d *Data) addOutcome(v *decide.View, next *runstate.Run) {
 	if !stepReportsRollback(v, next) {
 		return
 	}
@@ -199,7 +200,7 @@ func (d *Data) addOutcome(v *decide.View, next *tracking.Run) {
 
 // stepReportsRollback reports whether the step from v.Run to next is the one in which this member would report a
 // rollback. A local rollback fails its turn. In a requested rollback, it rejoins with the previous binary.
-func stepReportsRollback(v *decide.View, next *tracking.Run) bool {
+func stepReportsRollback(v *decide.View, next *runstate.Run) bool {
 	if next.ID != v.Run.ID {
 		return false
 	}
@@ -215,7 +216,7 @@ func stepReportsRollback(v *decide.View, next *tracking.Run) bool {
 
 // prune deletes the backups of the application's data whose binaries are no longer kept for a rollback, once run has
 // finished.
-func (d *Data) prune(run *tracking.Run) error {
+func (d *Data) prune(run *runstate.Run) error {
 	group := d.group()
 	if len(group) == 0 || run.Status != tracking.Finished {
 		return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 )
@@ -63,7 +64,7 @@ func clusterWithData(t *testing.T, edit func(*Config), ids ...string) (_ *Cluste
 
 // wantRollbackRefused asks m1 for a rollback, and ends the test unless that is refused before any run begins. The
 // refusal must have the reason and the member of want, and its remedy must contain that of want.
-func wantRollbackRefused(t *testing.T, cluster *Cluster, opt RollbackOptions, want Refusal) {
+func wantRollbackRefused(t *testing.T, cluster *Cluster, opt api.RollbackOptions, want Refusal) {
 	t.Helper()
 	runBefore := cluster.Machines["m1"].Run().ID
 
@@ -86,11 +87,11 @@ func TestRollbackRestoresData(t *testing.T) {
 		cluster.Install("1.1.0")
 
 		// A plain rollback is refused, and names the option.
-		wantRollbackRefused(t, cluster, RollbackOptions{},
+		wantRollbackRefused(t, cluster, api.RollbackOptions{},
 			Refusal{Reason: "DataNotReadable", Member: "m1", Remedy: "rollback --restore-data"})
 
 		// With the option, the newer data are moved aside, and the result says where.
-		ending, _ := cluster.RollsBack("m1", RollbackOptions{RestoreData: true}).Ending()
+		ending, _ := cluster.RollsBack("m1", api.RollbackOptions{RestoreData: true}).Ending()
 		wantEqual(t, "outcome for the data", ending.Data.Outcome, tracking.DataReplaced)
 		wantContains(t, "text of the outcome", ending.Data.Text, ending.Data.Rest)
 		wantContains(t, "path of the newer data", ending.Data.Rest, ending.Data.Member+".aside.")
@@ -106,7 +107,7 @@ func TestRollbackRestoresData(t *testing.T) {
 		wantEqual(t, "kept after the rollback", kept(), "aside 1.1.0")
 
 		// A commit deletes what was moved aside.
-		must(t, cluster.At("m1").Commit(cluster.Ctx, CommitOptions{}))
+		must(t, cluster.At("m1").Commit(cluster.Ctx, api.CommitOptions{}))
 		cluster.Rest()
 		wantEqual(t, "kept after the commit", kept(), "")
 	})
@@ -155,7 +156,7 @@ func TestRestoreIsRefused(t *testing.T) {
 			cluster, _ := clusterWithData(t, tt.edit, "m1", "m2", "m3")
 			cluster.Install("1.1.0")
 
-			wantRollbackRefused(t, cluster, RollbackOptions{RestoreData: true}, tt.want)
+			wantRollbackRefused(t, cluster, api.RollbackOptions{RestoreData: true}, tt.want)
 		})
 	}
 }
@@ -178,7 +179,7 @@ func TestRollbackIsCalledOffAfterStop(t *testing.T) {
 			}, "m1")
 			cluster.Install("1.1.0")
 
-			_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{RestoreData: tt.restoreData})
+			_, err := cluster.At("m1").Rollback(cluster.Ctx, api.RollbackOptions{RestoreData: tt.restoreData})
 			must(t, err)
 			run := cluster.Ends()
 
@@ -221,7 +222,7 @@ func TestRestoredCommitRemovesNoData(t *testing.T) {
 
 		// The backup has the commit of 1.1.0.
 		cluster.Install("1.1.0")
-		must(t, cluster.At("m1").Commit(cluster.Ctx, CommitOptions{}))
+		must(t, cluster.At("m1").Commit(cluster.Ctx, api.CommitOptions{}))
 		cluster.Rest()
 		backup := cluster.BackUp()
 

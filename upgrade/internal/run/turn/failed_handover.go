@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/linger"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
@@ -161,7 +162,7 @@ func (t *Turn) retryByExec(ctx context.Context, cause error) error {
 		j.Unhealthy = 0
 	})
 	warning := fmt.Sprintf("restarts by exec, because %.320s", cause.Error())
-	t.addLine(ctx, decide.View{Run: tracking.Run{ID: t.journal().Run}}, decide.LineWarning, warning)
+	t.addLine(ctx, decide.View{Run: runstate.Run{ID: t.journal().Run}}, decide.LineWarning, warning)
 
 	if _, err := t.startWatchdog(ctx); err != nil {
 		t.Log.Warn("nothing restarts this server if the next binary crashes", "error", err)

@@ -9,9 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -133,7 +134,7 @@ func TestFailedHandOverResumes(t *testing.T) {
 			wantNoLeftovers(t, scenario.Machine)
 
 			// The same binary is not tried again.
-			_, err = old.Retry(t.Context(), RetryOptions{})
+			_, err = old.Retry(t.Context(), api.RetryOptions{})
 			if err == nil || !strings.Contains(err.Error(), "rolled back") {
 				t.Errorf("retry: got %v, want a refusal because the binary was rolled back", err)
 			}
@@ -144,7 +145,7 @@ func TestFailedHandOverResumes(t *testing.T) {
 // Once it is accepted, the new process notifies the old one. If it dies later, the old one execs the new binary.
 func TestAcceptedHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var run tracking.Run
+		var run runstate.Run
 		scenario := HandOverScenario{After: func(successor *Proc) {
 			run, _ = successor.EndOfRun()
 			synctest.Wait()

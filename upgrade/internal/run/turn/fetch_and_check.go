@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -29,11 +30,11 @@ func (t *Turn) Hold(ctx context.Context, v *decide.View) error {
 
 // rejectInChecks sets the result of this member's checks, after it has rejected the run's release. The checks fail,
 // unless the member needs no archive.
-func (t *Turn) rejectInChecks(ctx context.Context, v *decide.View, rejection *tracking.Lack) {
+func (t *Turn) rejectInChecks(ctx context.Context, v *decide.View, rejection *runstate.Lack) {
 	needsArchive := t.Staging.Reject(ctx, v, *rejection) // if so, this adds the rejection to the member's report
 	if !needsArchive {
 		// This member already runs the release, so it passes without the archive.
-		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Digest, Waves: true})
+		t.c.Checker.SetResult(runstate.Checked{Run: v.Run.ID, Target: v.Local.Digest, Waves: true})
 		return
 	}
 
@@ -41,7 +42,7 @@ func (t *Turn) rejectInChecks(ctx context.Context, v *decide.View, rejection *tr
 	if v.Run.Kind == tracking.KindRollback {
 		rejection.Reason = reasons.NoPrevious
 	}
-	t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Reason: rejection.Reason, Text: rejection.Text})
+	t.c.Checker.SetResult(runstate.Checked{Run: v.Run.ID, Reason: rejection.Reason, Text: rejection.Text})
 }
 
 // Check checks this machine for the run, unless the request that started it has done so, and

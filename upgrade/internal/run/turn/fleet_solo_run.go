@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -14,7 +15,7 @@ import (
 
 // A Solo is a run of only this member, outside the shared record. A fleet member uses one to catch up.
 type Solo struct {
-	Run     tracking.Run     // must have the status Working
+	Run     runstate.Run     // must have the status Working
 	Release archive.Verified // zero for a rollback to the previous binary
 	// Permitted is called before the restart, and again after the drain. An error cancels the restart.
 	Permitted func(context.Context) error
@@ -68,7 +69,7 @@ func unlessShuttingDown(ctx context.Context, err error) error {
 
 // whyEnded returns why run, the current state of s.Run, has ended, or nil if it has not. Every end is an error, because
 // a turn that succeeds restarts this process first. running is the version that this process reports.
-func (s Solo) whyEnded(run *tracking.Run, running string) error {
+func (s Solo) whyEnded(run *runstate.Run, running string) error {
 	switch run.Status {
 	case tracking.Failed:
 		return errors.New(run.LastState)

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -44,8 +45,8 @@ func elapse(d time.Duration) {
 }
 
 // waitsFor returns the condition that a run is waiting for reason.
-func waitsFor(reason string) func(tracking.Run) bool {
-	return func(run tracking.Run) bool { return run.Waiting != nil && run.Waiting.Reason == reason }
+func waitsFor(reason string) func(runstate.Run) bool {
+	return func(run runstate.Run) bool { return run.Waiting != nil && run.Waiting.Reason == reason }
 }
 
 func wantEqual[T comparable](t *testing.T, what string, got, want T) {
@@ -63,7 +64,7 @@ func wantContains(t *testing.T, what, got, want string) {
 }
 
 // wantFinished ends the test unless run has finished.
-func wantFinished(t *testing.T, run tracking.Run) {
+func wantFinished(t *testing.T, run runstate.Run) {
 	t.Helper()
 	if run.Status != tracking.Finished {
 		t.Fatalf("the run is %s, want finished: %s\n%v", run.Status, run.FinalState, run.Log)
@@ -71,7 +72,7 @@ func wantFinished(t *testing.T, run tracking.Run) {
 }
 
 // wantFailed ends the test unless run has failed for reason.
-func wantFailed(t *testing.T, run tracking.Run, reason string) {
+func wantFailed(t *testing.T, run runstate.Run, reason string) {
 	t.Helper()
 	if run.Status != tracking.Failed || run.Reason != reason {
 		t.Fatalf("the run is %s (%s), want failed (%s): %s", run.Status, run.Reason, reason, run.FinalState)

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/linger"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -310,7 +311,7 @@ func (t *Turn) stop(ctx context.Context, runID string) error {
 // renewStopWait writes to this member's turn of the run runID that it is still waiting for the application to stop. It
 // ignores failures, because the Stop hook may have closed the record.
 func (t *Turn) renewStopWait(ctx context.Context, runID string, waiting *tracking.Waiting) {
-	_, _ = t.Record.EditRun(ctx, runID, func(run *tracking.Run) (changed bool) {
+	_, _ = t.Record.EditRun(ctx, runID, func(run *runstate.Run) (changed bool) {
 		own := run.Turn(t.Self)
 		if own == nil || own.State != tracking.Restarting {
 			return false

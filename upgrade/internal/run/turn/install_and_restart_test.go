@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -214,7 +215,7 @@ func TestJournalFailsAfterRestart(t *testing.T) {
 
 			proc.Until(t.Context(), waitsFor("JournalNotWritable"))
 			if tt.cancel {
-				must(t, proc.Unstage(t.Context(), UnstageOptions{}))
+				must(t, proc.Unstage(t.Context(), api.UnstageOptions{}))
 			}
 			run, err := proc.EndOfRun()
 

@@ -8,8 +8,10 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
@@ -31,7 +33,7 @@ func TestDamagedJournal(t *testing.T) {
 			before, _ := os.Lstat(path)
 
 			// Boot reports the damage.
-			_, err = BootAt(machine.Path, Identity{Product: "kvd"}, Process{})
+			_, err = BootAt(machine.Path, Identity{Product: "kvd"}, guard.Process{})
 			if err == nil || !strings.Contains(err.Error(), path) {
 				t.Errorf("Boot: got %v, want an error that names %s", err, path)
 			}
@@ -40,7 +42,7 @@ func TestDamagedJournal(t *testing.T) {
 			machine.Damaged = true
 			proc := machine.Boot()
 			defer proc.End()
-			_, err = proc.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})
+			_, err = proc.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), api.StageOptions{Size: -1})
 			refusal := WantRefusal(t, err, NotReady, "PrerequisiteFailed")
 			wantContains(t, "refusal", refusal.Message, "journal on m1")
 			wantContains(t, "refusal", refusal.Message, path)

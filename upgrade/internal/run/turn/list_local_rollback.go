@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -43,7 +44,7 @@ func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
 
 // mayStillReportRollback reports whether run, in which this machine has rolled back, may yet report that itself. bake
 // is the journal's entry for the observed binary.
-func (t *Turn) mayStillReportRollback(run *tracking.Run, bake *journal.Bake) bool {
+func (t *Turn) mayStillReportRollback(run *runstate.Run, bake *journal.Bake) bool {
 	if run.Status == tracking.Working {
 		return true
 	}
@@ -51,7 +52,7 @@ func (t *Turn) mayStillReportRollback(run *tracking.Run, bake *journal.Bake) boo
 	// A finished rollback run is about to fail if the binary that it restored has failed here, so that this member has
 	// returned to the one it had left. The exception is a failure that the run tolerates.
 	returned := bake.Restored && bake.Failed != ""
-	tolerated := slices.ContainsFunc(run.Wave.Failed, func(f tracking.Failure) bool { return f.Member == t.Self })
+	tolerated := slices.ContainsFunc(run.Wave.Failed, func(f runstate.Failure) bool { return f.Member == t.Self })
 	return run.Status == tracking.Finished && returned && !tolerated
 }
 

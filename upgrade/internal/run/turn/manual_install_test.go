@@ -9,10 +9,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
 // hiddenReplacer is a custom Replacer that prepares its file at a path unknown to the engine.
@@ -68,13 +71,13 @@ func TestManualRepair(t *testing.T) {
 	histories := map[string]func(*testing.T, *Machine){
 		"it was never started": func(*testing.T, *Machine) {},
 		"it hung, and was stopped": func(t *testing.T, machine *Machine) {
-			started, err := BootAt(machine.Path, newIdentity, Process{})
+			started, err := BootAt(machine.Path, newIdentity, guard.Process{})
 			must(t, err)
 			started.AskedToEnd()
 		},
 		"it hung, and was killed": func(t *testing.T, machine *Machine) {
 			gone := make(chan struct{})
-			_, err := BootAt(machine.Path, newIdentity, Process{Gone: gone})
+			_, err := BootAt(machine.Path, newIdentity, guard.Process{Gone: gone})
 			must(t, err)
 			close(gone)
 		},
@@ -160,7 +163,7 @@ func TestManualInstallStays(t *testing.T) {
 		"before its turn, 1.0.0", "prepared, 1.0.0")
 
 	// The moments at which the binary is installed on m3.
-	moments := map[string]func(tracking.Run) bool{
+	moments := map[string]func(runstate.Run) bool{
 		"before its turn": InState("m2", tracking.Claimed),
 		"granted":         InState("m3", tracking.Granted),
 		"claimed":         InState("m3", tracking.Claimed),
@@ -347,7 +350,7 @@ func TestManualInstallWhilePreparing(t *testing.T) {
 // A rollback does not replace a manually installed binary either.
 func TestManualInstallStaysInRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	firstTurnOfRollback := func(run tracking.Run) bool {
+	firstTurnOfRollback := func(run runstate.Run) bool {
 		return run.Kind == tracking.KindRollback && len(run.Turns) > 0 && run.Turns[0].State == tracking.Claimed
 	}
 	for name, started := range map[string]bool{"only installed": false, "started": true} {
@@ -362,7 +365,7 @@ func TestManualInstallStaysInRollback(t *testing.T) {
 				}
 			})
 
-			_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{})
+			_, err := cluster.At("m1").Rollback(cluster.Ctx, api.RollbackOptions{})
 			must(t, err)
 			run := cluster.Ends()
 

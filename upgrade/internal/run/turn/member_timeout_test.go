@@ -7,6 +7,7 @@ import (
 	"time"
 
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -40,7 +41,7 @@ func TestClusterBackTooLate(t *testing.T) {
 
 		// A retry upgrades only the others.
 		cluster.Away = time.Second
-		_, err = cluster.At("m3").Retry(t.Context(), RetryOptions{})
+		_, err = cluster.At("m3").Retry(t.Context(), api.RetryOptions{})
 		must(t, err)
 		wantFinished(t, cluster.Ends())
 		wantEqual(t, "restarts in both runs", strings.Join(cluster.Out, " "), "m2 m3 m1")

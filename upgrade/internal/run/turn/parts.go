@@ -6,8 +6,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/integrity"
@@ -65,16 +65,16 @@ const lineTimeout = 2 * time.Second
 // addLine appends a line to the transcript (event log) of v.Run, and reports whether it succeeded. A failure is only
 // logged.
 func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) bool {
-	return p.addLineAndEdit(ctx, &v, kind, text, func(*tracking.Run) {})
+	return p.addLineAndEdit(ctx, &v, kind, text, func(*runstate.Run) {})
 }
 
 // addLineAndEdit is like addLine, and applies edit to the run in the same write.
-func (p *Parts) addLineAndEdit(ctx context.Context, v *decide.View, kind, text string, edit func(*tracking.Run)) bool {
+func (p *Parts) addLineAndEdit(ctx context.Context, v *decide.View, kind, text string, edit func(*runstate.Run)) bool {
 	limited, cancel := wait.Within(ctx, lineTimeout)
 	defer cancel()
 
 	// EditRun also finds a run that a later one has replaced, and adds a decide.LineCut to its entry in the history.
-	found, err := p.Record.EditRun(limited, v.Run.ID, func(run *tracking.Run) bool {
+	found, err := p.Record.EditRun(limited, v.Run.ID, func(run *runstate.Run) bool {
 		run.Add(time.Now().UTC(), p.Self, kind, text)
 		edit(run)
 		return true

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
@@ -56,7 +56,7 @@ func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 		return false
 	}
 
-	busy := tracking.Busy{
+	busy := runstate.Busy{
 		Run:    run,
 		Boot:   v.Boot,
 		Reason: delay.Reason,
@@ -71,7 +71,7 @@ func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 
 // pollBusy rechecks delay periodically, and keeps t.busy up to date. current is the value that the caller has stored in
 // t.busy. pollBusy clears t.busy when the cause of the delay has ended, or the delay's time is up.
-func (t *Turn) pollBusy(ctx context.Context, current *tracking.Busy, delay departure.Delay) {
+func (t *Turn) pollBusy(ctx context.Context, current *runstate.Busy, delay departure.Delay) {
 	updatedAt := time.Now()
 	for {
 		pause := min(delay.Interval, time.Until(delay.Until))

@@ -152,11 +152,11 @@ func TestBusy(t *testing.T) {
 		wantBusy(t, cluster.At, "m1", "m2")
 
 		// This resume only ends the pause.
-		must(t, cluster.At("m1").Pause(cluster.Ctx, PauseOptions{}))
-		must(t, cluster.At("m1").Resume(cluster.Ctx, PauseOptions{}))
+		must(t, cluster.At("m1").Pause(cluster.Ctx, api.PauseOptions{}))
+		must(t, cluster.At("m1").Resume(cluster.Ctx, api.PauseOptions{}))
 		wantBusy(t, cluster.At, "m1", "m2")
 
-		must(t, cluster.At("m3").Resume(cluster.Ctx, PauseOptions{}))
+		must(t, cluster.At("m3").Resume(cluster.Ctx, api.PauseOptions{}))
 		wantRestarts(t, cluster, "m3 m2 m1", time.Minute)
 	})
 
@@ -192,7 +192,7 @@ func TestBusy(t *testing.T) {
 		wantBusy(t, cluster.At, "m1", "m2")
 		busy.Store("m3", "a backup") // m3 is upgraded by now
 
-		_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{Now: true})
+		_, err := cluster.At("m1").Rollback(cluster.Ctx, api.RollbackOptions{Now: true})
 		must(t, err)
 		time.Sleep(30 * time.Second)
 
@@ -229,7 +229,7 @@ func TestBusyInAFleet(t *testing.T) {
 			busy := busyOn("b", "d")
 			fleet := NewServers(t, busy.inFleet, "a", "b", "c", "d", "e", "f")
 			release := strings.NewReader(string(fleet.Release("1.1.0")))
-			_, err := fleet.At("a").Stage(fleet.Ctx, release, StageOptions{FetchByWave: fetchByWave})
+			_, err := fleet.At("a").Stage(fleet.Ctx, release, api.StageOptions{FetchByWave: fetchByWave})
 			must(t, err)
 
 			waves := tracking.Rollout{Waves: "1,2", FetchByWave: fetchByWave}
@@ -288,7 +288,7 @@ func TestBusyInAFleet(t *testing.T) {
 	InBubble(t, "outdated", func(t *testing.T) {
 		fleet := NewServers(t, busyOn("c").inFleet, "a", "b")
 		fleet.Upgrade("a", "1.1.0")
-		must(t, fleet.At("a").Commit(fleet.Ctx, CommitOptions{}))
+		must(t, fleet.At("a").Commit(fleet.Ctx, api.CommitOptions{}))
 
 		fleet.Add("c", "1.0.0")
 		fleet.Rest(time.Minute)

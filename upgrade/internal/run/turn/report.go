@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
@@ -14,7 +15,7 @@ import (
 // Report writes this member's current state to its report in the record. If the new binary has been accepted, Report
 // first records that in the journal, which ends the trial.
 func (t *Turn) Report(ctx context.Context, v decide.View) error {
-	return t.Record.EditReport(ctx, func(report *tracking.Report) error {
+	return t.Record.EditReport(ctx, func(report *runstate.Report) error {
 		if v.AcceptedTurn() != nil {
 			own := v.Run.Turn(t.Self)
 			if err := t.c.Trial.recordProgress(ctx, *own, &v); err != nil {
@@ -37,8 +38,8 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 }
 
 // completedTurn returns what this member reports about own, a turn in which its new binary was accepted.
-func (t *Turn) completedTurn(v *decide.View, own *tracking.Turn) *tracking.LastWord {
-	return &tracking.LastWord{
+func (t *Turn) completedTurn(v *decide.View, own *tracking.Turn) *runstate.LastWord {
+	return &runstate.LastWord{
 		Run:     v.Run.ID,
 		Attempt: own.Attempt,
 		State:   tracking.Done,
@@ -53,7 +54,7 @@ func (t *Turn) completedTurn(v *decide.View, own *tracking.Turn) *tracking.LastW
 }
 
 // reportProcess describes this member, its binary and its library version in report.
-func (t *Turn) reportProcess(v *decide.View, report *tracking.Report) {
+func (t *Turn) reportProcess(v *decide.View, report *runstate.Report) {
 	report.Member = t.Self
 	report.Addr = v.Local.Addr
 	report.Zone = t.Zone
@@ -69,15 +70,15 @@ func (t *Turn) reportProcess(v *decide.View, report *tracking.Report) {
 	report.Revoked = t.Trust.Revoked()
 	report.FailedNextUpgrade = t.journal().FailedWith(journal.CauseNextUpgrade)
 
-	report.Formats = []int{tracking.Format}
-	report.Writes = tracking.Format
+	report.Formats = []int{runstate.Format}
+	report.Writes = runstate.Format
 	report.Features = compat.MemberFeatures()
 	report.FeaturesOf = v.Boot
 }
 
 // reportProgress describes in report how far this member is in the run of v: its archive, its checks, and the health
 // and trial of its binary.
-func (t *Turn) reportProgress(v *decide.View, report *tracking.Report) {
+func (t *Turn) reportProgress(v *decide.View, report *runstate.Report) {
 	report.Lacks = v.Local.FetchFailure
 
 	// The report keeps its earlier claim to hold the archive, unless this process knows better.
@@ -114,14 +115,14 @@ func (t *Turn) reportProgress(v *decide.View, report *tracking.Report) {
 
 // withholdsPassedChecks reports whether checks, which may be nil, have passed, but must stay out of the local member's
 // report during its trial. The coordinator could otherwise grant a turn while the member may still roll back.
-func withholdsPassedChecks(v *decide.View, checks *tracking.Checked) bool {
+func withholdsPassedChecks(v *decide.View, checks *runstate.Checked) bool {
 	passed := checks != nil && checks.Text == ""
 	return passed && v.Local.OnTrial && v.Withholds(checks.Run)
 }
 
 // reportKeptBinaries lists in report the versions that this member keeps for a rollback. If the report shows that the
 // member is waiting for its turn, it first preserves the binaries that the turn would displace.
-func (t *Turn) reportKeptBinaries(ctx context.Context, v *decide.View, report *tracking.Report) {
+func (t *Turn) reportKeptBinaries(ctx context.Context, v *decide.View, report *runstate.Report) {
 	checked := report.Checked
 	passedChecks := checked != nil && checked.Run == v.Run.ID && checked.Text == ""
 	needsTurn := passedChecks && checked.Target != report.Program
@@ -142,7 +143,7 @@ func (t *Turn) downtime() time.Duration {
 
 // recordCheckedBinary records in the journal which binary was running when this machine was checked for the run,
 // because the turn may replace only that binary. oldReport is the member's report before the update in progress.
-func (t *Turn) recordCheckedBinary(v *decide.View, oldReport tracking.Report) {
+func (t *Turn) recordCheckedBinary(v *decide.View, oldReport runstate.Report) {
 	saved := t.journal()
 	alreadyRecorded := saved.Run == v.Run.ID
 	if v.Run.Status != tracking.Working || alreadyRecorded || !saved.Idle() {
@@ -173,7 +174,7 @@ func (t *Turn) recordCheckedBinary(v *decide.View, oldReport tracking.Report) {
 
 // provesReleaseValid reports whether checks, which may be nil, show that the release was valid on this machine. Passed
 // checks do, unless the release is the binary with the digest runningDigest, which already runs.
-func provesReleaseValid(checks *tracking.Checked, runningDigest string) bool {
+func provesReleaseValid(checks *runstate.Checked, runningDigest string) bool {
 	passed := checks != nil && checks.Text == "" // Text describes a failed check
 	return passed && checks.Target != runningDigest
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -60,7 +61,7 @@ func TestCancelledDuringDrain(t *testing.T) {
 				return nil, nil
 			}
 
-			go func() { _ = proc.Unstage(t.Context(), UnstageOptions{By: "jane"}) }()
+			go func() { _ = proc.Unstage(t.Context(), api.UnstageOptions{By: "jane"}) }()
 			synctest.Wait()
 			clientsWait.Store(true)
 			undo := func() {
@@ -97,7 +98,7 @@ func TestCancelledDuringDrain(t *testing.T) {
 		wantNoLeftovers(t, machine)
 
 		// A rollback still goes to 1.0.0.
-		_, err = proc.Rollback(t.Context(), RollbackOptions{})
+		_, err = proc.Rollback(t.Context(), api.RollbackOptions{})
 		must(t, err)
 		<-proc.Ended
 		wantInstalled(t, machine, "1.0.0")

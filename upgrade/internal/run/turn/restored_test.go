@@ -6,19 +6,21 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // backUpRecord returns a function that restores the record of cluster to its current state.
 func backUpRecord(cluster *Cluster) (restore func()) {
-	keys := []string{tracking.KeyPlan, tracking.KeyHistory}
+	keys := []string{runstate.KeyPlan, runstate.KeyHistory}
 	for id := range cluster.Machines {
-		keys = append(keys, tracking.MemberKey(id))
+		keys = append(keys, runstate.MemberKey(id))
 	}
-	keys = append(keys, tracking.KeyRun)
+	keys = append(keys, runstate.KeyRun)
 
 	values := map[string][]byte{}
 	for _, key := range keys {
@@ -46,13 +48,13 @@ func TestRestoredRunIsEnded(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	tests := []struct {
 		name         string
-		backupAt     func(tracking.Run) bool
+		backupAt     func(runstate.Run) bool
 		rollBack     bool // an operator rolls back after the run has finished
 		wantVersions string
 	}{
 		{
 			name:         "staged, finished",
-			backupAt:     func(run tracking.Run) bool { return run.Status == tracking.Staged },
+			backupAt:     func(run runstate.Run) bool { return run.Status == tracking.Staged },
 			wantVersions: "m1 1.1.0, m2 1.1.0, m3 1.1.0",
 		},
 		{
@@ -82,7 +84,7 @@ func TestRestoredRunIsEnded(t *testing.T) {
 			cluster.Start("m1", StartOptions{})
 			runID := cluster.Ends().ID
 			if tt.rollBack {
-				_, err := cluster.At("m1").Rollback(cluster.Ctx, RollbackOptions{})
+				_, err := cluster.At("m1").Rollback(cluster.Ctx, api.RollbackOptions{})
 				must(t, err)
 				cluster.Ends()
 			}
@@ -119,7 +121,7 @@ func TestRestoredRunWasReplaced(t *testing.T) {
 		// The member sees a later run, but never the end of its own.
 		machine := Swapped(t)
 		working := machine.Run()
-		setRun(machine, tracking.Run{ID: "LATER", Status: tracking.Failed})
+		setRun(machine, runstate.Run{ID: "LATER", Status: tracking.Failed})
 		proc := machine.Boot()
 		synctest.Wait()
 		proc.Dies()

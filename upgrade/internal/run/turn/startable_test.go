@@ -8,8 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
@@ -48,8 +50,8 @@ func TestUnstartableIsNotStopped(t *testing.T) {
 				}
 				connect(c, &settings)
 			}
-			failed := make(chan tracking.Run, 1)
-			machine.Seen = func(run tracking.Run) {
+			failed := make(chan runstate.Run, 1)
+			machine.Seen = func(run runstate.Run) {
 				if len(run.Turns) > 0 { // all checks of the run have passed
 					settings.broken.Store(true)
 				}
@@ -71,15 +73,15 @@ func TestUnstartableIsNotStopped(t *testing.T) {
 			wantInstalled(t, machine, "1.0.0")
 
 			// So does the check from now on.
-			report, err := proc.Check(t.Context(), CheckOptions{})
+			report, err := proc.Check(t.Context(), api.CheckOptions{})
 			must(t, err)
 			wantEqual(t, "ready for an upgrade", report.Ready, false)
-			if check := CheckOf(report.Checks, "m1", checkID); check.Result != Fail || !check.Skippable {
+			if check := CheckOf(report.Checks, "m1", checkID); check.Result != api.Fail || !check.Skippable {
 				t.Errorf("check: got %+v, want a skippable failure", check)
 			}
 
 			// The operator can overrule it.
-			_, err = proc.Retry(t.Context(), RetryOptions{Skip: []string{checkID}})
+			_, err = proc.Retry(t.Context(), api.RetryOptions{Skip: []string{checkID}})
 			must(t, err)
 			<-proc.Ended
 			wantFinished(t, machine.RunToEnd())

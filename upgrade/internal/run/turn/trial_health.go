@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -88,7 +89,7 @@ func (t *Trial) finishUnneededTrial() {
 // RecordUnreadable notifies the guard that the loop could not read the record. An outage is no reason to roll back, but
 // if the cluster works without this process, the new binary is at fault. If this member was removed from the cluster,
 // RecordUnreadable blocks until it has finished the trial. last is the last run that the member has seen.
-func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last tracking.Run) {
+func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last runstate.Run) {
 	for t.Started.OnTrial() && ctx.Err() == nil {
 		isolation := t.diagnose(ctx, cause)
 		if !isolation.Removed {
@@ -151,7 +152,7 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 
 // observeRejoin checks the health of this newly restarted process, and returns the evidence on which the coordinator
 // accepts the binary (the health gate). It returns nil unless this member's turn is waiting for that evidence.
-func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rejoin, error) {
+func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*runstate.Rejoin, error) {
 	ownTurn := v.Run.Turn(t.Self)
 	if ownTurn == nil || ownTurn.State != tracking.Rejoining || ownTurn.NewBoot != t.Started.BootID {
 		return nil, nil
@@ -169,7 +170,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	t.warnings = nil
 	t.Started.Trial.Judged(time.Now(), problem)
 
-	rejoin := &tracking.Rejoin{
+	rejoin := &runstate.Rejoin{
 		Run:     v.Run.ID,
 		Attempt: ownTurn.Attempt,
 		Boot:    t.Started.BootID,
@@ -218,7 +219,7 @@ func (t *Trial) turnRequiresReadiness(v *decide.View) bool {
 
 // observeSoaking notes that the binary is healthy in its turn own, and adds to rejoin whether it is "soaking": it must
 // stay healthy for longer, or be analyzed further, before it is accepted.
-func (t *Trial) observeSoaking(ctx context.Context, v *decide.View, own *tracking.Turn, rejoin *tracking.Rejoin) {
+func (t *Trial) observeSoaking(ctx context.Context, v *decide.View, own *tracking.Turn, rejoin *runstate.Rejoin) {
 	if t.healthyAt.IsZero() {
 		t.healthyAt = time.Now()
 	}
@@ -290,7 +291,7 @@ const deadlineSlack = time.Minute
 
 // reportedDeadline returns the time of the automatic rollback for this member's report. last is the evidence in the
 // current report, or nil.
-func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
+func (t *Trial) reportedDeadline(last *runstate.Rejoin) time.Time {
 	deadline := t.deadline()
 	if last == nil || last.Boot != t.Started.BootID {
 		return deadline

@@ -6,6 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
@@ -45,7 +46,7 @@ func TestGuardCapabilities(t *testing.T) {
 			defer proc.End()
 
 			if tt.rollback {
-				_, err := proc.Rollback(t.Context(), upgrade.RollbackOptions{})
+				_, err := proc.Rollback(t.Context(), api.RollbackOptions{})
 				must(t, err)
 			} else {
 				startUpgrade(t, proc, "1.2.0")

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -94,7 +94,7 @@ func mustBeReady(v *decide.View, saved *journal.Journal) bool {
 
 // evaluateRemoved runs one health check for the trial of a member that was removed from the cluster, and so cannot read
 // the record. It ends the trial once there is a verdict.
-func (t *Trial) evaluateRemoved(ctx context.Context, last *tracking.Run) {
+func (t *Trial) evaluateRemoved(ctx context.Context, last *runstate.Run) {
 	t.Started.Trial.Reached(time.Now()) // there is no outage to wait out
 
 	const inCluster = false
@@ -170,7 +170,7 @@ func (t *Trial) yieldToOldProcess(ctx context.Context) bool {
 // trialBlocks reports whether a trial prevents this member from running its checks for the rollback run. That happens
 // if run targets a version before the previous binary: the checks would replace the previous binary, which the trial
 // may still need.
-func (p *Parts) trialBlocks(run *tracking.Run) bool {
+func (p *Parts) trialBlocks(run *runstate.Run) bool {
 	if !p.Started.OnTrial() {
 		return false
 	}

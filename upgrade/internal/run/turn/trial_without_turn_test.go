@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
@@ -115,7 +117,7 @@ func (s staleMembers) Members(ctx context.Context) ([]cluster.Member, error) {
 }
 
 // until waits until the run meets the condition.
-func (u *unreadyTrial) until(condition func(tracking.Run) bool) {
+func (u *unreadyTrial) until(condition func(runstate.Run) bool) {
 	u.T.Helper()
 	ctx, cancel := context.WithTimeout(u.Ctx, 10*trialTime)
 	defer cancel()
@@ -136,7 +138,7 @@ func (u *unreadyTrial) until(condition func(tracking.Run) bool) {
 // cancel cancels the run, which leaves the binary on trial without a turn.
 func (u *unreadyTrial) cancel() {
 	u.T.Helper()
-	u.Must(u.At("m1").Unstage(u.Ctx, UnstageOptions{}))
+	u.Must(u.At("m1").Unstage(u.Ctx, api.UnstageOptions{}))
 }
 
 // startHotfix starts an upgrade to 1.2.0 at the member id, although m2 may not be ready.
@@ -277,14 +279,14 @@ func TestTrialBeginsAfterItsRun(t *testing.T) {
 }
 
 // setRun replaces the run in the record of machine.
-func setRun(machine *Machine, run tracking.Run) {
+func setRun(machine *Machine, run runstate.Run) {
 	t := machine.T
 	t.Helper()
 	data, err := run.Encode()
 	must(t, err)
-	_, revision, err := machine.Record.Load(t.Context(), tracking.KeyRun)
+	_, revision, err := machine.Record.Load(t.Context(), runstate.KeyRun)
 	must(t, err)
-	_, err = machine.Record.Swap(t.Context(), tracking.KeyRun, revision, data)
+	_, err = machine.Record.Swap(t.Context(), runstate.KeyRun, revision, data)
 	must(t, err)
 }
 
@@ -321,8 +323,8 @@ func TestNoTurnDuringATrial(t *testing.T) {
 			wantEqual(t, "m2 is on trial in the status", status.Members[1].OnTrial, true)
 
 			// m2 withholds its checks. The coordinator relies on that.
-			data, _, _ := trial.Record.Load(trial.Ctx, tracking.MemberKey("m2"))
-			report, err := tracking.DecodeReport(data)
+			data, _, _ := trial.Record.Load(trial.Ctx, runstate.MemberKey("m2"))
+			report, err := runstate.DecodeReport(data)
 			must(t, err)
 			if report.Checked != nil && report.Checked.Run == status.Run.ID {
 				t.Fatalf("checks of m2: got %+v, want none for this run", report.Checked)
@@ -343,12 +345,12 @@ func TestWaitForATrialEnds(t *testing.T) {
 		trial := newUnreadyTrial(t, nil)
 		trial.cancel()
 		trial.Start("m1", StartOptions{Skip: []string{"server-ready"}})
-		must(t, trial.At("m1").Pause(trial.Ctx, PauseOptions{}))
+		must(t, trial.At("m1").Pause(trial.Ctx, api.PauseOptions{}))
 		trial.until(waitsFor("OnTrial"))
 
 		trial.ready.Store(true)
 
-		trial.until(func(run tracking.Run) bool { return run.Waiting == nil })
+		trial.until(func(run runstate.Run) bool { return run.Waiting == nil })
 		trial.want(accepted)
 	})
 }
@@ -378,10 +380,10 @@ func TestRollbackEndsATrial(t *testing.T) {
 			}
 
 			asked := time.Now()
-			_, err := trial.At(tt.askAt).Rollback(trial.Ctx, RollbackOptions{Now: tt.now})
+			_, err := trial.At(tt.askAt).Rollback(trial.Ctx, api.RollbackOptions{Now: tt.now})
 			must(t, err)
 
-			trial.until(func(run tracking.Run) bool {
+			trial.until(func(run runstate.Run) bool {
 				return run.Kind == tracking.KindRollback && run.LastMember == "m2"
 			})
 			if took := time.Since(asked); took > 2*time.Second {
@@ -411,7 +413,7 @@ func TestRollbackPastATrial(t *testing.T) {
 			elapse(time.Second)
 			trial.cancel()
 
-			_, err := trial.At(askAt).Rollback(trial.Ctx, RollbackOptions{})
+			_, err := trial.At(askAt).Rollback(trial.Ctx, api.RollbackOptions{})
 			must(t, err)
 
 			wantFinished(t, trial.Ends())
@@ -428,7 +430,7 @@ func TestRefusedRollbackEndsNoTrial(t *testing.T) {
 		})
 		trial.cancel()
 
-		wantRollbackRefused(t, trial.Cluster, RollbackOptions{},
+		wantRollbackRefused(t, trial.Cluster, api.RollbackOptions{},
 			Refusal{Reason: "DataNotReadable", Member: "m2", Remedy: "newer release"})
 
 		trial.want(onTrial)
@@ -467,10 +469,10 @@ func TestNoCommitDuringATrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, proc := UnhealthyOnTrial(t, new(atomic.Bool))
 		defer proc.Dies()
-		must(t, proc.Unstage(t.Context(), UnstageOptions{}))
+		must(t, proc.Unstage(t.Context(), api.UnstageOptions{}))
 		synctest.Wait()
 
-		err := proc.Commit(t.Context(), CommitOptions{})
+		err := proc.Commit(t.Context(), api.CommitOptions{})
 
 		refusal := WantRefusal(t, err, Conflict, "NotFinished")
 		wantContains(t, "refusal", refusal.Message, "on trial")

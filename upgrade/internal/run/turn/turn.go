@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
@@ -39,11 +40,11 @@ type Turn struct {
 	departure  *departure.Departure
 	commit     commitState
 	postponed  postponement
-	busy       atomic.Pointer[tracking.Busy] // nil unless the application is busy now
+	busy       atomic.Pointer[runstate.Busy] // nil unless the application is busy now
 	restarting atomic.Bool                   // this process is being replaced by another
 
 	mu        sync.Mutex
-	lastSeen  tracking.Run // the run at the last Observe
+	lastSeen  runstate.Run // the run at the last Observe
 	cleanedUp bool         // the files that earlier processes prepared have been removed
 	fetchFor  string       // ID of the rollback for which the archive must be fetched
 	request   restartRequest

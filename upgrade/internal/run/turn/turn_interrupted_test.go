@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -45,12 +46,12 @@ func (l *sharedLog) logger() *slog.Logger {
 // is not logged that way.
 func TestShutdownInTurnIsLogged(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	m2Soaks := func(run tracking.Run) bool {
+	m2Soaks := func(run runstate.Run) bool {
 		return run.Waiting != nil && run.Waiting.Reason == "Soaking" && run.Waiting.Member == "m2"
 	}
 	tests := []struct {
 		name      string
-		stopAt    func(tracking.Run) bool // when m2 is stopped; nil for never
+		stopAt    func(runstate.Run) bool // when m2 is stopped; nil for never
 		wantLines int
 	}{
 		{name: "only restarts", stopAt: nil, wantLines: 0},

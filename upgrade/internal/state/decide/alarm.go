@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -113,12 +114,12 @@ func (v *View) updateOwnAlarm() Step {
 
 // operatorLiftedAlarmPause reports whether alarm has paused run (Held), and an operator has since resumed it. Held may
 // stay set only then: on a run that is not paused, it means that the operator has overruled the alarm.
-func operatorLiftedAlarmPause(alarm tracking.RunAnalysis, run *tracking.Run) bool {
+func operatorLiftedAlarmPause(alarm runstate.RunAnalysis, run *runstate.Run) bool {
 	return alarm.Held && run.Wish != tracking.Pause
 }
 
 // liftAlarmPause resumes run, a draft, in the name of canary analysis.
-func (v *View) liftAlarmPause(run *tracking.Run) {
+func (v *View) liftAlarmPause(run *runstate.Run) {
 	run.Wish = tracking.Go
 	run.PausedBy = ""
 	run.PausedAt = time.Time{}
@@ -126,7 +127,7 @@ func (v *View) liftAlarmPause(run *tracking.Run) {
 }
 
 // ofCrashes reports whether crashes are the evidence for the alarm a.
-func ofCrashes(a tracking.RunAnalysis) bool { return a.Evidence != nil && a.Evidence.Crashes > 0 }
+func ofCrashes(a runstate.RunAnalysis) bool { return a.Evidence != nil && a.Evidence.Crashes > 0 }
 
 // nextAlarm applies the members' verdicts to previous, the stored analysis of a release. It raises or ends the alarm,
 // or updates the evidence.
@@ -136,8 +137,8 @@ func ofCrashes(a tracking.RunAnalysis) bool { return a.Evidence != nil && a.Evid
 // It returns the new analysis, and a draft of the run with any transcript line. The draft is nil if nothing has
 // changed.
 func (v *View) nextAlarm(
-	previous tracking.RunAnalysis, verdict verdicts, overruled, runOver bool,
-) (tracking.RunAnalysis, *tracking.Run) {
+	previous runstate.RunAnalysis, verdict verdicts, overruled, runOver bool,
+) (runstate.RunAnalysis, *runstate.Run) {
 	updated := withAccepted(previous, overruled)
 	count, hasNewFinding := v.countForAlarm(updated, verdict)
 
@@ -176,7 +177,7 @@ func acceptedOnlyDuringRun(evidence *tracking.Analysis) bool {
 // count summarizes the members' verdicts. hasNewFinding means that count covers findings that no operator has accepted.
 // endReason is set if the alarm is about to end.
 func refreshAnalysis(
-	state *tracking.RunAnalysis, count verdictCount, verdict verdicts, hasNewFinding bool, endReason string,
+	state *runstate.RunAnalysis, count verdictCount, verdict verdicts, hasNewFinding bool, endReason string,
 ) (changed bool) {
 	// An active alarm gains the newly degraded members.
 	if state.Alarm != "" {
@@ -202,7 +203,7 @@ func refreshAnalysis(
 }
 
 // raiseAlarm returns state with an alarm for the degraded members in count, and a draft of the run that reports it.
-func (v *View) raiseAlarm(state tracking.RunAnalysis, count verdictCount) (tracking.RunAnalysis, *tracking.Run) {
+func (v *View) raiseAlarm(state runstate.RunAnalysis, count verdictCount) (runstate.RunAnalysis, *runstate.Run) {
 	state.Alarm = count.alarmText()
 	state.AlarmAt = v.Now
 	state.Evidence = withoutSeries(count.first)
@@ -214,7 +215,7 @@ func (v *View) raiseAlarm(state tracking.RunAnalysis, count verdictCount) (track
 }
 
 // draftKeepingWait returns a draft of the run for a change that leaves its wait reason as it is.
-func (v *View) draftKeepingWait() *tracking.Run {
+func (v *View) draftKeepingWait() *runstate.Run {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
 	return &r

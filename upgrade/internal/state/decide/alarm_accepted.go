@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
@@ -14,7 +15,7 @@ import (
 const maxAccepted = 256
 
 // withAccepted returns state with the findings of its alarm added to the accepted ones, if that alarm is overruled.
-func withAccepted(state tracking.RunAnalysis, overruled bool) tracking.RunAnalysis {
+func withAccepted(state runstate.RunAnalysis, overruled bool) runstate.RunAnalysis {
 	if !overruled || state.Alarm == "" || state.Evidence == nil {
 		return state
 	}
@@ -27,7 +28,7 @@ func withAccepted(state tracking.RunAnalysis, overruled bool) tracking.RunAnalys
 }
 
 // acceptedOf returns the state of the analysis of version, with everything that operators have accepted so far.
-func acceptedOf(run *tracking.Run, version string) tracking.RunAnalysis {
+func acceptedOf(run *runstate.Run, version string) runstate.RunAnalysis {
 	// The run's own analysis keeps what was accepted even after its alarm has ended.
 	states := append(slices.Clip(storedAlarms(run)), run.Analyzed())
 	for _, state := range states {
@@ -35,11 +36,11 @@ func acceptedOf(run *tracking.Run, version string) tracking.RunAnalysis {
 			return withAccepted(state, state.Held)
 		}
 	}
-	return tracking.RunAnalysis{}
+	return runstate.RunAnalysis{}
 }
 
 // AcceptedFindings returns the keys of the findings about version that operators have accepted.
-func AcceptedFindings(r *tracking.Run, version string) []string {
+func AcceptedFindings(r *runstate.Run, version string) []string {
 	return acceptedOf(r, version).Accepted
 }
 
@@ -53,12 +54,12 @@ func MainFinding(a *tracking.Analysis) string {
 
 // IsNewFinding reports whether a, which may be nil, is degraded for a reason that no operator has accepted. A commit
 // accepts everything.
-func IsNewFinding(r *tracking.Run, a *tracking.Analysis) bool {
+func IsNewFinding(r *runstate.Run, a *tracking.Analysis) bool {
 	return a != nil && r.Committed.IsZero() && isNew(acceptedOf(r, a.Version), a)
 }
 
 // isNew reports whether result is degraded beyond what is accepted.
-func isNew(accepted tracking.RunAnalysis, result *tracking.Analysis) bool {
+func isNew(accepted runstate.RunAnalysis, result *tracking.Analysis) bool {
 	if result.Verdict != tracking.VerdictDegraded {
 		return false
 	}
@@ -89,7 +90,7 @@ func (all verdicts) where(counts func(*tracking.Analysis) bool) verdicts {
 // countForAlarm summarizes the members' verdicts for an alarm. A finding is new unless an operator has accepted it, as
 // recorded in accepted. If the new findings warrant an alarm on their own, only those are counted, and hasNew is true.
 // The count's field first is the result that becomes the alarm's evidence.
-func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_ verdictCount, hasNew bool) {
+func (v *View) countForAlarm(accepted runstate.RunAnalysis, verdict verdicts) (_ verdictCount, hasNew bool) {
 	all := v.countVerdicts(verdict)
 	if !all.warrantsAlarm() {
 		return all, false
@@ -115,7 +116,7 @@ func (v *View) countForAlarm(accepted tracking.RunAnalysis, verdict verdicts) (_
 
 // acceptedEvidence picks the evidence for an alarm among the findings that an operator has accepted. A new finding that
 // affects too few members must not become the evidence, or it would count as accepted too.
-func (v *View) acceptedEvidence(accepted tracking.RunAnalysis, verdict verdicts) *tracking.Analysis {
+func (v *View) acceptedEvidence(accepted runstate.RunAnalysis, verdict verdicts) *tracking.Analysis {
 	onlyAccepted := verdict.where(func(a *tracking.Analysis) bool { return !isNew(accepted, a) })
 	return v.countVerdicts(onlyAccepted).first
 }
@@ -143,7 +144,7 @@ const (
 )
 
 // Significance ranks the results of one member, which reports the highest. result may be nil.
-func Significance(run *tracking.Run, result *tracking.Analysis) int {
+func Significance(run *runstate.Run, result *tracking.Analysis) int {
 	switch {
 	case result == nil:
 		return rankNoVerdict

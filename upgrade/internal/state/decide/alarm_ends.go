@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
@@ -13,7 +14,7 @@ import (
 const LineAlarmEnded = "canary.cleared"
 
 // endAlarm returns state without its alarm, and a draft of the run that gives the reason.
-func (v *View) endAlarm(state tracking.RunAnalysis, reason string) (tracking.RunAnalysis, *tracking.Run) {
+func (v *View) endAlarm(state runstate.RunAnalysis, reason string) (runstate.RunAnalysis, *runstate.Run) {
 	state.Alarm = ""
 	state.AlarmAt = time.Time{}
 	state.Degraded = nil
@@ -36,7 +37,7 @@ const alarmEnded = "the alarm of the canary analysis has ended: "
 // count summarizes the members' current verdicts. overruled means that an operator has overruled the alarm. runOver
 // means that the release's run is not in progress.
 func (v *View) whyAlarmEnds(
-	state tracking.RunAnalysis, count verdictCount, verdict verdicts, overruled, runOver bool,
+	state runstate.RunAnalysis, count verdictCount, verdict verdicts, overruled, runOver bool,
 ) string {
 	if state.Alarm == "" || state.Evidence == nil || count.warrantsAlarm() {
 		return ""
@@ -62,7 +63,7 @@ func (v *View) whyAlarmEnds(
 
 // recoveredFromAlarm reports whether the release is known to have recovered from alarm, which must have evidence. count
 // summarizes the current verdicts.
-func (v *View) recoveredFromAlarm(alarm tracking.RunAnalysis, count verdictCount, verdictOf verdicts) bool {
+func (v *View) recoveredFromAlarm(alarm runstate.RunAnalysis, count verdictCount, verdictOf verdicts) bool {
 	evidence := alarm.Evidence
 	if evidence.Final { // the failure is of a kind that cannot recover
 		return false
@@ -87,7 +88,7 @@ func showsPassAsLeader(result *tracking.Analysis) bool {
 
 // degradedDuringAlarm returns the members that were degraded at any time during alarm, which must have evidence. They
 // may have lost their verdicts since, so the current verdicts alone cannot show a recovery.
-func degradedDuringAlarm(alarm tracking.RunAnalysis) []string {
+func degradedDuringAlarm(alarm runstate.RunAnalysis) []string {
 	if len(alarm.Degraded) == 0 { // the alarm names its member only in the evidence
 		return []string{alarm.Evidence.Member}
 	}

@@ -4,13 +4,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // VersionOf returns the version that the alarm a is about.
-func VersionOf(a tracking.RunAnalysis) string {
+func VersionOf(a runstate.RunAnalysis) string {
 	if a.Evidence == nil {
 		return ""
 	}
@@ -18,29 +20,29 @@ func VersionOf(a tracking.RunAnalysis) string {
 }
 
 // storedAlarms returns the alarms in r, its own first. Held is set in those that an operator has overruled.
-func storedAlarms(r *tracking.Run) []tracking.RunAnalysis {
+func storedAlarms(r *runstate.Run) []runstate.RunAnalysis {
 	if own := r.Analyzed(); own.Alarm != "" {
 		own.Held = overruled(r)
-		return append([]tracking.RunAnalysis{own}, r.Alarms...)
+		return append([]runstate.RunAnalysis{own}, r.Alarms...)
 	}
 	return r.Alarms
 }
 
 // Overruled reports whether an operator has ended any alarm for version, by a resume or a commit.
-func Overruled(run *tracking.Run, version string) bool {
+func Overruled(run *runstate.Run, version string) bool {
 	if !run.Committed.IsZero() {
 		return true
 	}
 
-	aboutVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == version }
+	aboutVersion := func(a runstate.RunAnalysis) bool { return VersionOf(a) == version }
 	return slices.ContainsFunc(storedAlarms(run), aboutVersion) && !Alarmed(run, version)
 }
 
 // Alarmed reports whether r has an alarm for version that no operator has ended.
-func Alarmed(r *tracking.Run, version string) bool { return situation.AlarmOn(RunAlarms(r), version) }
+func Alarmed(r *runstate.Run, version string) bool { return situation.AlarmOn(RunAlarms(r), version) }
 
 // RunAlarms returns the alarms in run that no operator has ended, one for each version.
-func RunAlarms(run *tracking.Run) []api.Alarm {
+func RunAlarms(run *runstate.Run) []api.Alarm {
 	if !run.Committed.IsZero() {
 		return nil
 	}
@@ -80,7 +82,7 @@ func (v *View) WithDueAlarms() *View {
 
 // Alarms returns all alarms of the cluster: those of releases that are in use, and those of its members. answers holds
 // the reports of the members that were asked. It needs the reports of the record.
-func (v *View) Alarms(answers map[string]api.PeerReport) []api.Alarm {
+func (v *View) Alarms(answers map[string]peerapi.Report) []api.Alarm {
 	v = v.WithDueAlarms()
 	return append(v.alarmsOfReleasesInUse(), v.alarmsOfMembers(answers)...)
 }
@@ -106,13 +108,13 @@ func (v *View) alarmsOfReleasesInUse() []api.Alarm {
 }
 
 // alarmsOfMembers returns the members' own alarms. answers holds the reports of the members that were asked.
-func (v *View) alarmsOfMembers(answers map[string]api.PeerReport) []api.Alarm {
+func (v *View) alarmsOfMembers(answers map[string]peerapi.Report) []api.Alarm {
 	var alarms []api.Alarm
 	for _, member := range v.Members {
 		id := string(member.ID)
 		report, asked := answers[id]
 		if !asked && UnderWay(&v.Run) { // fall back to its report in the record
-			report = api.PeerReport{Member: id, Version: v.runningVersion(id), Damaged: v.standing(id).Damaged}
+			report = peerapi.Report{Member: id, Version: v.runningVersion(id), Damaged: v.standing(id).Damaged}
 		}
 		alarms = append(alarms, situation.MemberAlarms(&report)...)
 	}

@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -25,7 +26,7 @@ func (v *View) updateEarlierAlarms() Step {
 		// Store the change, without the candidates and the alarms that have ended.
 		updated := slices.Clone(alarms)
 		updated[i] = next
-		run.Alarms = slices.DeleteFunc(updated, func(a tracking.RunAnalysis) bool { return a.Alarm == "" })
+		run.Alarms = slices.DeleteFunc(updated, func(a runstate.RunAnalysis) bool { return a.Alarm == "" })
 		return writeRun(*run)
 	}
 	return Step{}
@@ -33,7 +34,7 @@ func (v *View) updateEarlierAlarms() Step {
 
 // earlierAlarmCandidates returns the analyses of earlier runs' releases whose alarms may have to be raised or updated:
 // Run.Alarms, plus a new entry for each other such release that a member reports as degraded, up to maxEarlierAlarms.
-func (v *View) earlierAlarmCandidates() []tracking.RunAnalysis {
+func (v *View) earlierAlarmCandidates() []runstate.RunAnalysis {
 	candidates := slices.Clip(v.Run.Alarms)
 	for _, member := range v.Members {
 		result := analysisIn(v.Reports[string(member.ID)])
@@ -43,15 +44,15 @@ func (v *View) earlierAlarmCandidates() []tracking.RunAnalysis {
 		}
 
 		if !v.hasAlarmEntry(candidates, result.Version) {
-			candidates = append(candidates, tracking.RunAnalysis{Of: result.Run, Evidence: result})
+			candidates = append(candidates, runstate.RunAnalysis{Of: result.Run, Evidence: result})
 		}
 	}
 	return candidates
 }
 
 // hasAlarmEntry reports whether entries, or the analysis of the current run, already cover alarms about version.
-func (v *View) hasAlarmEntry(entries []tracking.RunAnalysis, version string) bool {
-	covers := func(entry tracking.RunAnalysis) bool {
+func (v *View) hasAlarmEntry(entries []runstate.RunAnalysis, version string) bool {
+	covers := func(entry runstate.RunAnalysis) bool {
 		if entry.Of == v.Run.ID && entry.Alarm == "" {
 			return false // an analysis of the current run counts only while it has an alarm
 		}
@@ -61,7 +62,7 @@ func (v *View) hasAlarmEntry(entries []tracking.RunAnalysis, version string) boo
 }
 
 // CarryAlarm carries the alarms over to next, the run that replaces the current one.
-func (v *View) CarryAlarm(next *tracking.Run) {
+func (v *View) CarryAlarm(next *runstate.Run) {
 	if next.ID == v.Run.ID {
 		return
 	}
@@ -96,8 +97,8 @@ func (v *View) CarryAlarm(next *tracking.Run) {
 
 // appendEarlierAlarm returns a copy of earlier, the alarms from earlier runs, with alarm added. It displaces an alarm
 // for the same version, or the oldest one if the list is full.
-func appendEarlierAlarm(earlier []tracking.RunAnalysis, alarm tracking.RunAnalysis) []tracking.RunAnalysis {
-	sameVersion := func(a tracking.RunAnalysis) bool { return VersionOf(a) == VersionOf(alarm) }
+func appendEarlierAlarm(earlier []runstate.RunAnalysis, alarm runstate.RunAnalysis) []runstate.RunAnalysis {
+	sameVersion := func(a runstate.RunAnalysis) bool { return VersionOf(a) == VersionOf(alarm) }
 	others := slices.DeleteFunc(slices.Clone(earlier), sameVersion)
 	excess := max(0, len(others)+1-maxEarlierAlarms)
 	return append(others[excess:], alarm)

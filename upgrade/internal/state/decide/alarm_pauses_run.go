@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // OverruleAlarms returns the run, which must not be in progress, with all its alarms overruled by the operator by. The
 // leader removes such an alarm once the members no longer report its cause.
-func (v *View) OverruleAlarms(by string) *tracking.Run {
+func (v *View) OverruleAlarms(by string) *runstate.Run {
 	run := v.Draft()
 
 	// Held on a run that is not paused marks its alarm as overruled.
@@ -76,7 +77,7 @@ func (v *View) crashesHoldRun(crashed int) bool {
 func (v *View) alarmOverruled() bool { return overruled(&v.Run) }
 
 // overruled is like View.alarmOverruled, for any run.
-func overruled(r *tracking.Run) bool { return r.Analyzed().Held && r.PausedBy != ByAnalysis }
+func overruled(r *runstate.Run) bool { return r.Analyzed().Held && r.PausedBy != ByAnalysis }
 
 // holdFinally returns the step that raises the alarm for a failure of member that cannot recover, even if an operator
 // has overruled an earlier alarm. asLeader tells the leader's trial from the snapshot trial.

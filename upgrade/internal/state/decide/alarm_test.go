@@ -6,21 +6,22 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // alarmed returns a finished run of a fleet whose members have all passed. Its alarm lists gone other members, which
 // have left.
 func alarmed(members, gone int) View {
-	v := View{Self: "m0000", Fleet: true, Reports: map[string]tracking.Report{}}
+	v := View{Self: "m0000", Fleet: true, Reports: map[string]runstate.Report{}}
 	v.Local.Version = "1.1.0"
-	v.Run = tracking.Run{ID: "r1", Status: tracking.Finished}
-	v.Run.Analysis = tracking.RunAnalysis{Of: "r1", Alarm: "degraded", Evidence: &tracking.Analysis{Version: "1.1.0"}}
+	v.Run = runstate.Run{ID: "r1", Status: tracking.Finished}
+	v.Run.Analysis = runstate.RunAnalysis{Of: "r1", Alarm: "degraded", Evidence: &tracking.Analysis{Version: "1.1.0"}}
 
 	for i := range members {
 		id := fmt.Sprintf("m%04d", i)
 		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Healthy: true})
-		v.Reports[id] = tracking.Report{Analysis: &tracking.Analysis{
+		v.Reports[id] = runstate.Report{Analysis: &tracking.Analysis{
 			Run:     "r1",
 			Member:  id,
 			Verdict: tracking.VerdictPassed,
@@ -70,7 +71,7 @@ func TestLeaderLooksAgainAtTheVerdictOfAnUnhealthyMember(t *testing.T) {
 		v.Members[1].Healthy = false
 		v.Reports["m0001"].Analysis.Verdict = verdict
 		v.Run.Started = time.Unix(1, 0)
-		v.Run.Analysis = tracking.RunAnalysis{Of: "r1", Evidence: v.Reports["m0000"].Analysis}
+		v.Run.Analysis = runstate.RunAnalysis{Of: "r1", Evidence: v.Reports["m0000"].Analysis}
 
 		step := v.updateAnalysis()
 
@@ -84,7 +85,7 @@ func TestLeaderLooksAgainAtTheVerdictOfAnUnhealthyMember(t *testing.T) {
 func TestRetryInheritsTheAlarm(t *testing.T) {
 	v := alarmed(1, 1)
 	v.Run.Analysis.Held = true
-	retry := tracking.Run{ID: "r2", RetryOf: "r1"}
+	retry := runstate.Run{ID: "r2", RetryOf: "r1"}
 
 	v.CarryAlarm(&retry)
 
@@ -101,7 +102,7 @@ func TestRetryInheritsTheAlarm(t *testing.T) {
 func TestNextRunListsTheAlarm(t *testing.T) {
 	v := alarmed(1, 1)
 	v.Run.Analysis.Held = true
-	next := tracking.Run{ID: "r3"}
+	next := runstate.Run{ID: "r3"}
 
 	v.CarryAlarm(&next)
 

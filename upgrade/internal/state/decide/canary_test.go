@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -14,13 +15,13 @@ func afterCanary(verdict string) View {
 
 	m4 := v.Reports["m3"]
 	m4.Member = "m4"
-	m4.Checked = &tracking.Checked{Run: "R", Target: "new", Traffic: true}
+	m4.Checked = &runstate.Checked{Run: "R", Target: "new", Traffic: true}
 	v.Reports["m4"] = m4
 	v.Plan.Members = append(v.Plan.Members, "m4")
 	v.Members = append(v.Members, cluster.Member{ID: "m4", Voter: true, Healthy: true})
 
 	v.Run.Rules.Rollout.Waves = "1,2"
-	v.Run.Wave = tracking.Wave{Of: "R", Number: 1, Size: 1, Ended: 1}
+	v.Run.Wave = runstate.Wave{Of: "R", Number: 1, Size: 1, Ended: 1}
 	v.Run.Analysis.Of = "R"
 	v.Run.Analysis.Evidence = &tracking.Analysis{Run: "R", Member: "m2", Verdict: verdict}
 	return v
@@ -38,7 +39,7 @@ func TestFirstWaveLastsUntilClientsHaveJudged(t *testing.T) {
 
 	noWaves := func(v *View) {
 		v.Run.Rules.Rollout = tracking.Rollout{}
-		v.Run.Wave = tracking.Wave{}
+		v.Run.Wave = runstate.Wave{}
 	}
 	asItIs := func(*View) {}
 	withRequests := func(v *View) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -20,7 +21,7 @@ const (
 )
 
 // analysisIn returns the canary result in r, or nil if there is none or an earlier process of the member wrote it.
-func analysisIn(r tracking.Report) *tracking.Analysis {
+func analysisIn(r runstate.Report) *tracking.Analysis {
 	if r.AnalysisOf != r.Boot {
 		return nil
 	}
@@ -49,7 +50,7 @@ func sameCanaryResult(a, b *tracking.Analysis) bool {
 }
 
 // crashesIn returns the number of crashes in r, or 0 if an earlier process has reported it.
-func crashesIn(r tracking.Report) int {
+func crashesIn(r runstate.Report) int {
 	if r.CrashesOf != r.Boot {
 		return 0
 	}
@@ -57,7 +58,7 @@ func crashesIn(r tracking.Report) int {
 }
 
 // ReportAnalysis copies the local member's crashes and its latest canary result into its report.
-func (v *View) ReportAnalysis(report *tracking.Report) {
+func (v *View) ReportAnalysis(report *runstate.Report) {
 	report.Crashes = v.Local.Crashes
 	report.CrashesOf = ""
 	if report.Crashes > 0 {
@@ -181,7 +182,7 @@ func withoutSeries(a *tracking.Analysis) *tracking.Analysis {
 // isCanary reports whether a turn that is granted now is a canary: an early test of the release, whose failure always
 // aborts the upgrade. If members upgrade in batches (waves), the turns of the first wave of r are. Otherwise every turn
 // is, until a member has been judged on client requests.
-func (v *View) isCanary(r tracking.Run) bool {
+func (v *View) isCanary(r runstate.Run) bool {
 	if v.InWaves() {
 		return r.Wave.Number == 1
 	}
@@ -244,7 +245,7 @@ func (v *View) firstWaveEndsUntested() bool {
 }
 
 // noteVerdict records the local member's failed canary verdict in run, if that verdict caused the member's rollback.
-func (v *View) noteVerdict(run *tracking.Run) {
+func (v *View) noteVerdict(run *runstate.Run) {
 	own := v.Local.Analysis
 	if own == nil || own.Verdict != tracking.VerdictFailed || own.Run != run.Chain() {
 		return
@@ -256,7 +257,7 @@ func (v *View) noteVerdict(run *tracking.Run) {
 }
 
 // analysisWait returns the wait reason for a healthy member whose trial canary analysis has prolonged.
-func analysisWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting {
+func analysisWait(turn tracking.Turn, rejoin *runstate.Rejoin) *tracking.Waiting {
 	activity := cmp.Or(rejoin.Awaits, "is comparing it with the previous binary")
 	return &tracking.Waiting{
 		Gate:    GateHealth,

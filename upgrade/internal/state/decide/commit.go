@@ -8,6 +8,7 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -180,7 +181,7 @@ func (v *View) mustFinalize() bool {
 
 // CommitKey returns a string that identifies the operator's commit in r, or "" if there is none. A member remembers the
 // key, so that it does not delete its previous binary again for the same commit.
-func CommitKey(r *tracking.Run) string {
+func CommitKey(r *runstate.Run) string {
 	if r.Committed.IsZero() {
 		return ""
 	}

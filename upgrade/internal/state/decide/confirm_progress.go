@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -14,7 +15,7 @@ import (
 // Local.Unconfirmed, and decides again.
 
 // standing returns the condition that a member's current process has reported, such as being stalled or damaged.
-func (v *View) standing(id string) tracking.Standing {
+func (v *View) standing(id string) runstate.Standing {
 	if id == v.Self {
 		return v.Local.Standing
 	}
@@ -23,9 +24,9 @@ func (v *View) standing(id string) tracking.Standing {
 
 // StandingIn returns the replica's condition (such as stalled or damaged) from the report r, or the zero value if an
 // earlier process of the member wrote it.
-func StandingIn(r tracking.Report) tracking.Standing {
+func StandingIn(r runstate.Report) runstate.Standing {
 	if r.Standing.Boot != r.Boot {
-		return tracking.Standing{}
+		return runstate.Standing{}
 	}
 	return r.Standing
 }
@@ -69,7 +70,7 @@ func (v *View) Witnesses(step Step) (members []cluster.Member, transfer bool) {
 
 // ableWitnesses returns the members to ask before a step writes next as the run: those in accepted and, if the step
 // relies on voters, the voters without a turn. Only a healthy member with a recent library can answer.
-func (v *View) ableWitnesses(next *tracking.Run, accepted []string, reliesOnVoters bool) (members []cluster.Member) {
+func (v *View) ableWitnesses(next *runstate.Run, accepted []string, reliesOnVoters bool) (members []cluster.Member) {
 	for _, member := range v.Members {
 		id := string(member.ID)
 		if id == v.Self || !member.Healthy {

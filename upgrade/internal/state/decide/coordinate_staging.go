@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -58,7 +59,7 @@ func (v *View) failIfArchiveLost() Step {
 
 // stagingRefusal returns a member whose refusal of the release fails the run, and its explanation. lack is nil if there
 // is none. In a cluster one refusal is enough, and in a fleet most members must refuse.
-func (v *View) stagingRefusal() (id string, lack *tracking.Lack) {
+func (v *View) stagingRefusal() (id string, lack *runstate.Lack) {
 	if v.Fleet {
 		id := v.refusedByFleet()
 		if id == "" {

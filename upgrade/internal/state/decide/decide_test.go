@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -18,18 +19,18 @@ import (
 func three() View {
 	v := View{
 		Now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Self: "m1", Boot: "b1",
-		Run: tracking.Run{
+		Run: runstate.Run{
 			ID:      "R",
 			Status:  tracking.Working,
 			Leader:  "m1",
 			Boot:    "b1",
 			Started: time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC),
-			Archive: tracking.Archive{Product: "kvd", Version: "2", Sums: "sums"},
+			Archive: runstate.Archive{Product: "kvd", Version: "2", Sums: "sums"},
 		},
-		Plan: tracking.Plan{Run: "R", Members: []string{"m1", "m2", "m3"}, Rules: tracking.Rules{
+		Plan: runstate.Plan{Run: "R", Members: []string{"m1", "m2", "m3"}, Rules: tracking.Rules{
 			MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: 30 * time.Second, MinHealthy: 10 * time.Second,
 		}},
-		Reports: map[string]tracking.Report{},
+		Reports: map[string]runstate.Report{},
 		Local: Local{
 			Addr:         "http://m1",
 			LocalBinary:  LocalBinary{Digest: "old", Version: "1"},
@@ -48,7 +49,7 @@ func three() View {
 			Leader:  id == "m1",
 			Healthy: true,
 		})
-		v.Reports[id] = tracking.Report{
+		v.Reports[id] = runstate.Report{
 			Member:   id,
 			Addr:     "http://" + id,
 			Boot:     strings.Replace(id, "m", "b", 1),
@@ -56,7 +57,7 @@ func three() View {
 			Program:  "old",
 			Holds:    "sums",
 			HoldsFor: "R",
-			Checked:  &tracking.Checked{Run: "R", Target: "new"},
+			Checked:  &runstate.Checked{Run: "R", Target: "new"},
 
 			Features:   []string{features.Label},
 			FeaturesOf: strings.Replace(id, "m", "b", 1),
@@ -66,7 +67,7 @@ func three() View {
 }
 
 // report edits the report of a member.
-func (v *View) report(id string, edit func(*tracking.Report)) {
+func (v *View) report(id string, edit func(*runstate.Report)) {
 	r := v.Reports[id]
 	edit(&r)
 	v.Reports[id] = r
@@ -74,8 +75,8 @@ func (v *View) report(id string, edit func(*tracking.Report)) {
 
 // done makes a member report that it has completed its turn.
 func (v *View) done(id string) {
-	v.report(id, func(r *tracking.Report) {
-		r.Last = &tracking.LastWord{Run: "R", Attempt: 1, State: tracking.Done}
+	v.report(id, func(r *runstate.Report) {
+		r.Last = &runstate.LastWord{Run: "R", Attempt: 1, State: tracking.Done}
 		r.Program = "new"
 	})
 }
@@ -131,7 +132,7 @@ func withAnswer(turn *tracking.Turn) {
 func ofEarlierProcess(turn *tracking.Turn) { turn.OldBoot = "b0" }
 
 // withoutChecks makes a report that of a member which has not run its checks yet.
-func withoutChecks(report *tracking.Report) { report.Checked = nil }
+func withoutChecks(report *runstate.Report) { report.Checked = nil }
 
 // An outcome is the part of a step that these tests compare.
 type outcome struct {
@@ -191,18 +192,18 @@ func TestDecide(t *testing.T) {
 	}{
 		// Outside a run, and at its beginning.
 		"nothing staged": {
-			edit: func(v *View) { v.Run = tracking.Run{} },
+			edit: func(v *View) { v.Run = runstate.Run{} },
 			want: outcome{Do: ActNothing},
 		},
 		"nothing staged, things left behind": {
 			edit: func(v *View) {
-				v.Run = tracking.Run{}
+				v.Run = runstate.Run{}
 				v.Local.NeedsCleanup = true
 			},
 			want: outcome{Do: ActCleanUp},
 		},
 		"the plan is frozen first": {
-			edit: func(v *View) { v.Plan = tracking.Plan{} },
+			edit: func(v *View) { v.Plan = runstate.Plan{} },
 			want: outcome{Do: ActWritePlan},
 		},
 		"a new leader takes over first": {
@@ -231,7 +232,7 @@ func TestDecide(t *testing.T) {
 		},
 		"one member is not ready": {
 			edit: func(v *View) {
-				v.report("m3", func(r *tracking.Report) {
+				v.report("m3", func(r *runstate.Report) {
 					r.Checked.Text = "no room"
 					r.Checked.Reason = "PrerequisiteFailed"
 				})
@@ -271,7 +272,7 @@ func TestDecide(t *testing.T) {
 			want: writesTurns("m3:granted"),
 		},
 		"a member on the target is skipped": {
-			edit: func(v *View) { v.report("m2", func(r *tracking.Report) { r.Program = "new" }) },
+			edit: func(v *View) { v.report("m2", func(r *runstate.Report) { r.Program = "new" }) },
 			want: writesTurns("m3:granted"),
 		},
 		"one in flight": {
@@ -470,8 +471,8 @@ func TestDecide(t *testing.T) {
 		"health gate, evidence of another boot": {
 			edit: func(v *View) {
 				v.turnOf2(tracking.Rejoining, restartedAsB9)
-				v.report("m2", func(r *tracking.Report) {
-					r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b8", Program: "new"}
+				v.report("m2", func(r *runstate.Report) {
+					r.Rejoin = &runstate.Rejoin{Run: "R", Attempt: 1, Boot: "b8", Program: "new"}
 				})
 			},
 			want: outcome{Do: ActNothing},
@@ -479,8 +480,8 @@ func TestDecide(t *testing.T) {
 		"health gate, the same process": {
 			edit: func(v *View) {
 				v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b2" })
-				v.report("m2", func(r *tracking.Report) {
-					r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b2", Program: "new"}
+				v.report("m2", func(r *runstate.Report) {
+					r.Rejoin = &runstate.Rejoin{Run: "R", Attempt: 1, Boot: "b2", Program: "new"}
 				})
 			},
 			want: failsRunFor("WrongDigest"),
@@ -488,8 +489,8 @@ func TestDecide(t *testing.T) {
 		"health gate, wrong binary": {
 			edit: func(v *View) {
 				v.turnOf2(tracking.Rejoining, restartedAsB9)
-				v.report("m2", func(r *tracking.Report) {
-					r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "other"}
+				v.report("m2", func(r *runstate.Report) {
+					r.Rejoin = &runstate.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "other"}
 				})
 			},
 			want: failsRunFor("WrongDigest"),
@@ -497,8 +498,8 @@ func TestDecide(t *testing.T) {
 		"health gate, not ready": {
 			edit: func(v *View) {
 				v.turnOf2(tracking.Rejoining, restartedAsB9)
-				v.report("m2", func(r *tracking.Report) {
-					r.Rejoin = &tracking.Rejoin{
+				v.report("m2", func(r *runstate.Report) {
+					r.Rejoin = &runstate.Rejoin{
 						Run:     "R",
 						Attempt: 1,
 						Boot:    "b9",
@@ -513,8 +514,8 @@ func TestDecide(t *testing.T) {
 		"health gate, soaking": {
 			edit: func(v *View) {
 				v.turnOf2(tracking.Rejoining, restartedAsB9)
-				v.report("m2", func(r *tracking.Report) {
-					r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "new"}
+				v.report("m2", func(r *runstate.Report) {
+					r.Rejoin = &runstate.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "new"}
 				})
 			},
 			want: writesWait("m2:rejoining", "C Soaking m2"),
@@ -522,8 +523,8 @@ func TestDecide(t *testing.T) {
 		"health gate, stayed healthy": {
 			edit: func(v *View) {
 				v.turnOf2(tracking.Rejoining, restartedAsB9)
-				v.report("m2", func(r *tracking.Report) {
-					r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "new"}
+				v.report("m2", func(r *runstate.Report) {
+					r.Rejoin = &runstate.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "new"}
 				})
 				v.Local.HealthyFor = map[string]time.Duration{"m2": 10 * time.Second}
 			},
@@ -691,7 +692,7 @@ func TestVersionAfterLocalRollback(t *testing.T) {
 		t.Reason = "PutBack"
 		t.From = "1"
 	})
-	v.report("m2", func(r *tracking.Report) {
+	v.report("m2", func(r *runstate.Report) {
 		r.Program = "new"
 		r.Version = "2"
 		r.Previous = "0"

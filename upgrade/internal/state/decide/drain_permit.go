@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -27,7 +28,7 @@ func (v *View) Drains(member string) bool {
 
 // BeginDrain returns the run with drain in progress, or a refusal. follows is the ID of an earlier drain or restart
 // whose outcome the caller already knows: see api.DrainOptions.
-func (v View) BeginDrain(drain tracking.Restart, follows string) (*tracking.Run, error) {
+func (v View) BeginDrain(drain tracking.Restart, follows string) (*runstate.Run, error) {
 	// First the refusals that no wait can remove.
 	if err := v.failedPredecessor(follows); err != nil {
 		return nil, err
@@ -199,7 +200,7 @@ func (v *View) DrainWitnesses(member string) []cluster.Member {
 
 // ReserveDrain returns the run in which the absence of member, whose drain is in progress, is reserved. It returns nil
 // if that was done before, and a refusal if the member may not stop now.
-func (v *View) ReserveDrain(member string) (*tracking.Run, error) {
+func (v *View) ReserveDrain(member string) (*runstate.Run, error) {
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() {
 		return nil, drainPending("", "run "+v.Run.ID+" is in progress")
 	}
@@ -234,7 +235,7 @@ func (v *View) ReserveDrain(member string) (*tracking.Run, error) {
 }
 
 // runWithReservedAbsence returns the run in which the drained member is permitted to stop, without a deadline.
-func (v *View) runWithReservedAbsence() *tracking.Run {
+func (v *View) runWithReservedAbsence() *runstate.Run {
 	step := v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Confirm = noDeadline })
 	step.Run.Restart.Reserved = v.Now
 

@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -74,7 +75,7 @@ func (v *View) commonVersionDespiteLostRollback() string {
 }
 
 // finished reports whether run completed successfully, even if it has since been removed.
-func finished(run *tracking.Run) bool {
+func finished(run *runstate.Run) bool {
 	if run.Status == tracking.None {
 		return !run.Ended.IsZero() && run.Reason == ""
 	}
@@ -82,7 +83,7 @@ func finished(run *tracking.Run) bool {
 }
 
 // commonVersion returns the last version that all members ran according to run, or "" if there is none.
-func commonVersion(run *tracking.Run) string {
+func commonVersion(run *runstate.Run) string {
 	history := run.Ran // such versions, newest last
 	switch {
 	case len(history) == 1 && !run.Committed.IsZero():

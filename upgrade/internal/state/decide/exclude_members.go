@@ -8,7 +8,7 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -62,7 +62,7 @@ func (v *View) CheckExcludableInRun(excluded []string) error {
 
 // ExcludeMembers returns the run with the given members excluded by the operator by. If outage is set, it also allows
 // an outage while one of the others restarts.
-func (v *View) ExcludeMembers(excluded []string, outage bool, by string) tracking.Run {
+func (v *View) ExcludeMembers(excluded []string, outage bool, by string) runstate.Run {
 	next := v.Draft()
 	next.Forgotten = append(slices.Clone(next.Forgotten), excluded...)
 	if len(excluded) > 0 {
@@ -78,7 +78,7 @@ func (v *View) ExcludeMembers(excluded []string, outage bool, by string) trackin
 
 // EndTurns returns the run with the turns of the excluded members timed out. The run then fails, because those machines
 // might still restart, and a retry can continue without them. ends is false if none of them has a turn.
-func (v *View) EndTurns(excluded []string, by string) (next tracking.Run, ends bool) {
+func (v *View) EndTurns(excluded []string, by string) (next runstate.Run, ends bool) {
 	next = v.Draft()
 	for _, id := range excluded {
 		if t := next.Turn(id); t != nil && t.Budget > 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -69,8 +70,8 @@ func TestRemedyAfterFailedBefore(t *testing.T) {
 		v := three()
 		v.Run.Started = v.Now
 		v.Run.Plan = "p"
-		v.report("m2", func(r *tracking.Report) {
-			r.Checked = &tracking.Checked{Run: v.Run.ID, Reason: "PrerequisiteFailed", Text: "so it is", Check: c.check}
+		v.report("m2", func(r *runstate.Report) {
+			r.Checked = &runstate.Checked{Run: v.Run.ID, Reason: "PrerequisiteFailed", Text: "so it is", Check: c.check}
 		})
 
 		v.Run = v.FailRun(v.Draft(), "m2", "PrerequisiteFailed", "what happened").Run
@@ -98,7 +99,7 @@ func TestFinalLineAfterLocalRollback(t *testing.T) {
 			t.Reason = "PutBack"
 			t.Digest = "new"
 		})
-		v.report("m2", func(r *tracking.Report) {
+		v.report("m2", func(r *runstate.Report) {
 			r.Program = reportedBinary
 			r.Version = "1.9"
 			r.Previous = "1"

@@ -3,24 +3,25 @@ package decide
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // ArchiveOf returns the fleet's stored archive of version according to r, or the zero Archive if there is none.
-func ArchiveOf(r *tracking.Run, version string) tracking.Archive {
-	for _, a := range []tracking.Archive{r.Fleet.Target, r.Fleet.Before, lastGoodArchive(r)} {
+func ArchiveOf(r *runstate.Run, version string) runstate.Archive {
+	for _, a := range []runstate.Archive{r.Fleet.Target, r.Fleet.Before, lastGoodArchive(r)} {
 		if a.Version == version && a.Digest != "" {
 			return a
 		}
 	}
-	return tracking.Archive{}
+	return runstate.Archive{}
 }
 
 // WithArchive returns r with Archive set to the archive that members may have to fetch. This matters only for a
 // rollback, whose record names no archive.
-func WithArchive(r tracking.Run) tracking.Run {
+func WithArchive(r runstate.Run) runstate.Run {
 	if r.Kind != tracking.KindRollback || r.Status != tracking.Working {
 		return r
 	}
@@ -60,7 +61,7 @@ func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
 	}
 
 	// It must be the fleet's current or previous version.
-	if v.WithStored(tracking.Archive{Version: version}) == nil {
+	if v.WithStored(runstate.Archive{Version: version}) == nil {
 		return false
 	}
 
@@ -68,13 +69,13 @@ func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
 	if counter < ownFloor {
 		return true
 	}
-	return v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
+	return v.anyPeer(func(peer peerapi.Report) bool { return counter < peer.Floor })
 }
 
 // WithStored returns a copy of the run that records archive, which an operator has supplied, so that members can
 // download it to catch up or roll back. The archive must have the fleet's target version, the version before it, or the
 // last good one. The result is nil for any other version, and for one that was rolled back or ruled out by a commit.
-func (v *View) WithStored(archive tracking.Archive) *tracking.Run {
+func (v *View) WithStored(archive runstate.Archive) *runstate.Run {
 	if archive.Version == "" {
 		return nil
 	}
@@ -113,7 +114,7 @@ func (v *View) WithStored(archive tracking.Archive) *tracking.Run {
 
 // versionBeforeInHistory reports whether the histories in run list wanted as a version that ran before the fleet's
 // target, and returns their spelling of it.
-func versionBeforeInHistory(run *tracking.Run, wanted string) (spelling string, found bool) {
+func versionBeforeInHistory(run *runstate.Run, wanted string) (spelling string, found bool) {
 	if before := Before(run.Ran, run.Fleet.Target.Version); version.Same(before, wanted) {
 		return before, true
 	}
@@ -124,7 +125,7 @@ func versionBeforeInHistory(run *tracking.Run, wanted string) (spelling string, 
 }
 
 // NeededArchives returns the digests of the archives that a member of a fleet may still have to fetch.
-func NeededArchives(r *tracking.Run) []string {
+func NeededArchives(r *runstate.Run) []string {
 	all := []string{r.Archive.Digest, r.Fleet.Target.Digest, r.Fleet.Before.Digest, lastGoodArchive(r).Digest}
 	return slices.DeleteFunc(all, func(d string) bool { return d == "" })
 }

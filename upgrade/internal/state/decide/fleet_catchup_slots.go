@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 )
 
 // MaxCatchingUp is how many serving members of a fleet catch up at a time.
@@ -67,7 +67,7 @@ func (v *View) slots() []string {
 
 // withoutSlot returns a copy of the run in which member no longer holds a slot, one of the few permissions to restart
 // into the fleet's target version outside a run, so that another late member can take it.
-func (v *View) withoutSlot(member string) tracking.Run {
+func (v *View) withoutSlot(member string) runstate.Run {
 	run := v.Draft()
 	run.Waiting = v.Run.Waiting
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
@@ -38,7 +39,7 @@ func (v *View) FetchesByWave() bool {
 // StagedInStore returns the run marked as staged (ready to start), for use once the fleet's shared store has the
 // archive. That suffices if members download the release only shortly before their turns (FetchesByWave). It returns
 // nil for any other run, or if staging is over.
-func (v *View) StagedInStore() *tracking.Run {
+func (v *View) StagedInStore() *runstate.Run {
 	if !v.FetchesByWave() || v.Run.Status != tracking.Staging {
 		return nil
 	}

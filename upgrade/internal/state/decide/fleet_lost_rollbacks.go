@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -26,9 +27,9 @@ const ByMemory = "the fleet's members"
 
 // MergeOutcomes merges two lists that record whether each release was installed or rolled back, such as the database's
 // list and a member's copy. It keeps the latest entry for each of up to maxOutcomes versions, oldest first.
-func MergeOutcomes(a, b []tracking.Outcome) (merged []tracking.Outcome) {
+func MergeOutcomes(a, b []runstate.Outcome) (merged []runstate.Outcome) {
 	newestFirst := slices.Concat(a, b)
-	slices.SortStableFunc(newestFirst, func(x, y tracking.Outcome) int {
+	slices.SortStableFunc(newestFirst, func(x, y runstate.Outcome) int {
 		return cmp.Or(y.At.Compare(x.At), cmp.Compare(x.Version, y.Version))
 	})
 
@@ -47,16 +48,16 @@ func MergeOutcomes(a, b []tracking.Outcome) (merged []tracking.Outcome) {
 }
 
 // findOutcome returns the entry that records whether version was installed or rolled back, or the zero Outcome.
-func findOutcome(all []tracking.Outcome, version string) tracking.Outcome {
+func findOutcome(all []runstate.Outcome, version string) runstate.Outcome {
 	for _, o := range all {
 		if o.Version == version {
 			return o
 		}
 	}
-	return tracking.Outcome{}
+	return runstate.Outcome{}
 }
 
-func sameOutcome(a, b tracking.Outcome) bool {
+func sameOutcome(a, b runstate.Outcome) bool {
 	sameChange := a.Version == b.Version && a.BackTo == b.BackTo
 	return sameChange && a.At.Equal(b.At) && a.Automatic == b.Automatic
 }
@@ -64,7 +65,7 @@ func sameOutcome(a, b tracking.Outcome) bool {
 // ownOutcomes returns the entries that run adds to a fleet's history of releases: the version that it has begun to roll
 // back, the one that it has installed, and the one that was committed. They are derived from the run, because
 // FleetState.Outcomes may not have them yet.
-func ownOutcomes(run *tracking.Run) (all []tracking.Outcome) {
+func ownOutcomes(run *runstate.Run) (all []runstate.Outcome) {
 	target := run.Archive.Version
 
 	// A rollback counts as soon as it has granted a turn.
@@ -73,7 +74,7 @@ func ownOutcomes(run *tracking.Run) (all []tracking.Outcome) {
 	if leavesRelease && begun {
 		// An operator who cancels an automatic rollback has intervened, so it no longer counts as automatic.
 		cancelledByOperator := run.CancelledBy != "" && !IsAutomatic(run.CancelledBy)
-		all = append(all, tracking.Outcome{
+		all = append(all, runstate.Outcome{
 			Version:   run.From,
 			At:        run.Started,
 			BackTo:    target,
@@ -82,30 +83,30 @@ func ownOutcomes(run *tracking.Run) (all []tracking.Outcome) {
 	}
 
 	if finished(run) && target != "" {
-		all = append(all, tracking.Outcome{Version: target, At: run.Ended})
+		all = append(all, runstate.Outcome{Version: target, At: run.Ended})
 	}
 
 	committed := commonVersion(run)
 	if !run.Committed.IsZero() && committed != "" {
-		all = append(all, tracking.Outcome{Version: committed, At: run.Committed})
+		all = append(all, runstate.Outcome{Version: committed, At: run.Committed})
 	}
 	return all
 }
 
 // Outcomes returns, for each recent release, whether it was last installed or rolled back, including by the run r
 // itself. Fleet members keep a copy, so that a rollback is remembered even if the database loses it.
-func Outcomes(r *tracking.Run) []tracking.Outcome {
+func Outcomes(r *runstate.Run) []runstate.Outcome {
 	return MergeOutcomes(r.Fleet.Outcomes, ownOutcomes(r))
 }
 
 // NextOutcomes returns the fleet's list of installations and rollbacks to store when the run next replaces old. It
 // merges the lists of both, and appends the outcomes that next itself adds.
-func NextOutcomes(old, next tracking.Run) []tracking.Outcome {
+func NextOutcomes(old, next runstate.Run) []runstate.Outcome {
 	all := MergeOutcomes(next.Fleet.Outcomes, Outcomes(&old))
 
 	known := ownOutcomes(&old)
 	for _, outcome := range ownOutcomes(&next) {
-		isKnown := slices.ContainsFunc(known, func(other tracking.Outcome) bool { return sameOutcome(other, outcome) })
+		isKnown := slices.ContainsFunc(known, func(other runstate.Outcome) bool { return sameOutcome(other, outcome) })
 		if !isKnown {
 			all = withOutcome(all, outcome)
 		}
@@ -114,7 +115,7 @@ func NextOutcomes(old, next tracking.Run) []tracking.Outcome {
 }
 
 // withOutcome adds an installation or rollback to the history all as its latest entry.
-func withOutcome(all []tracking.Outcome, outcome tracking.Outcome) []tracking.Outcome {
+func withOutcome(all []runstate.Outcome, outcome runstate.Outcome) []runstate.Outcome {
 	// Advance the time if necessary, because this member's clock may be behind that of others.
 	if len(all) > 0 {
 		latest := all[len(all)-1].At
@@ -122,7 +123,7 @@ func withOutcome(all []tracking.Outcome, outcome tracking.Outcome) []tracking.Ou
 			outcome.At = latest.Add(time.Millisecond)
 		}
 	}
-	return MergeOutcomes(all, []tracking.Outcome{outcome})
+	return MergeOutcomes(all, []runstate.Outcome{outcome})
 }
 
 // rollbackLost reports whether version was rolled back, but a failover or restore of the fleet's database has erased
@@ -139,36 +140,36 @@ func (v *View) rollbackLost(version string) bool {
 
 // lostRollback returns the fleet's latest change if it is a rollback that the database has lost, and otherwise the zero
 // Outcome. The next rollback repeats it, rather than going one version further.
-func (v *View) lostRollback() tracking.Outcome {
+func (v *View) lostRollback() runstate.Outcome {
 	rollback, found := rollbackAsLatestChange(v.Run.Fleet.Outcomes)
 	if !found || runSupersedesRollback(&v.Run, rollback) || !v.rollbackLost(rollback.Version) {
-		return tracking.Outcome{}
+		return runstate.Outcome{}
 	}
 	return rollback
 }
 
 // rollbackAsLatestChange returns the last rollback in history, provided that nothing but its own target was installed
 // since.
-func rollbackAsLatestChange(history []tracking.Outcome) (_ tracking.Outcome, found bool) {
+func rollbackAsLatestChange(history []runstate.Outcome) (_ runstate.Outcome, found bool) {
 	i := len(history) - 1
 	for i >= 0 && history[i].BackTo == "" {
 		i--
 	}
 	if i < 0 {
-		return tracking.Outcome{}, false // nothing was rolled back
+		return runstate.Outcome{}, false // nothing was rolled back
 	}
 
 	rollback := history[i]
 	for _, later := range history[i+1:] {
 		if later.Version != rollback.BackTo {
-			return tracking.Outcome{}, false
+			return runstate.Outcome{}, false
 		}
 	}
 	return rollback, true
 }
 
 // runSupersedesRollback reports whether run has finished, and has either repeated rollback or ended after it.
-func runSupersedesRollback(run *tracking.Run, rollback tracking.Outcome) bool {
+func runSupersedesRollback(run *runstate.Run, rollback runstate.Outcome) bool {
 	if !finished(run) {
 		return false
 	}
@@ -183,27 +184,27 @@ func (v *View) TargetRolledBack() bool { return v.rollbackLost(v.Run.Fleet.Targe
 // DueRollback returns a rollback that a failover or restore of the database has erased, and that an operator has to
 // repeat to correct the fleet's target version. It returns the zero Outcome if there is none. It needs the reports of
 // all members.
-func (v *View) DueRollback() tracking.Outcome {
+func (v *View) DueRollback() runstate.Outcome {
 	run := &v.Run
 	lost := v.lostRollback() // it went from lost.Version to lost.BackTo
 	if lost.Version == "" || lost.BackTo == run.Fleet.Target.Version {
-		return tracking.Outcome{} // no rollback was lost, or the target is correct anyway
+		return runstate.Outcome{} // no rollback was lost, or the target is correct anyway
 	}
 	if run.Status == tracking.Working || run.GoesBack() {
-		return tracking.Outcome{} // a run is about to set the target
+		return runstate.Outcome{} // a run is about to set the target
 	}
 	if run.Kind == tracking.KindRollback && run.From == lost.Version {
-		return tracking.Outcome{} // the rollback is recorded, but unfinished
+		return runstate.Outcome{} // the rollback is recorded, but unfinished
 	}
 
 	// The rollback cannot be repeated if its destination can no longer read the shared data.
 	if v.tooOld(lost.BackTo) {
-		return tracking.Outcome{}
+		return runstate.Outcome{}
 	}
 
 	// Nor is it due if a rollback request would now restore another version, or undo another release.
 	if v.rollbackTarget() != lost.BackTo || v.VersionUndoneBy(lost.BackTo) != lost.Version {
-		return tracking.Outcome{}
+		return runstate.Outcome{}
 	}
 	return lost
 }
@@ -247,7 +248,7 @@ func (v View) repairRecord() Step {
 
 // isUnrecordedRollback reports whether outcome is a rollback that is missing from recorded, the outcomes in the record.
 // Only a member's journal then remembers it.
-func isUnrecordedRollback(outcome tracking.Outcome, recorded []tracking.Outcome) bool {
+func isUnrecordedRollback(outcome runstate.Outcome, recorded []runstate.Outcome) bool {
 	isRollback := outcome.BackTo != ""
 	return isRollback && !findOutcome(recorded, outcome.Version).At.Equal(outcome.At)
 }
@@ -255,7 +256,7 @@ func isUnrecordedRollback(outcome tracking.Outcome, recorded []tracking.Outcome)
 // wouldUndo reports whether run, or a retry of it, would reinstall the release that rollback has removed, although no
 // operator has requested that release since. Such a run can reappear when the database is restored, and is then
 // removed.
-func wouldUndo(run *tracking.Run, rollback tracking.Outcome) bool {
+func wouldUndo(run *runstate.Run, rollback runstate.Outcome) bool {
 	if run.Status == tracking.None || run.Status == tracking.Finished {
 		return false
 	}
@@ -274,7 +275,7 @@ func wouldUndo(run *tracking.Run, rollback tracking.Outcome) bool {
 // RemoveRestored returns the run ended and removed, without waiting for its turns, so that it cannot be started or
 // retried. It is for a run that reappeared when the database lost commits, and would reinstall a release that members
 // remember rolling back.
-func (v View) RemoveRestored(why string) tracking.Run {
+func (v View) RemoveRestored(why string) runstate.Run {
 	if UnderWay(&v.Run) {
 		v.Run.Reason = reasons.RecordRestored
 		v.Run.Ended = v.Now
@@ -286,7 +287,7 @@ func (v View) RemoveRestored(why string) tracking.Run {
 
 // Halt records in r that the local member has detected lost database commits, which stops all restarts until an
 // operator resumes.
-func (v *View) Halt(r *tracking.Run) {
+func (v *View) Halt(r *runstate.Run) {
 	witness := cmp.Or(v.Self, "a member")
 	r.Fleet.Halted = "the record has lost commits, as " + witness + " has detected"
 	r.Fleet.HaltedAt = v.Now

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -52,10 +53,10 @@ func (v *View) ownReleaseInstalledAgain() bool {
 
 // targetTerms returns the rules of the run that set the fleet's target. Members that install the target version later,
 // outside any run, obey the same rules.
-func (v *View) targetTerms() tracking.Terms {
+func (v *View) targetTerms() runstate.Terms {
 	fleet := &v.Run.Fleet
 	if fleet.Terms.Of != fleet.SetBy {
-		return tracking.Terms{} // the terms are those of another run
+		return runstate.Terms{} // the terms are those of another run
 	}
 	return fleet.Terms
 }
@@ -209,7 +210,7 @@ func (v View) PermitCatchUp() error {
 func (v View) checkLimitsOfTargetRun() *tracking.Waiting {
 	v.Run.Rules = v.targetTerms().Rules
 	v.Run.By = ""
-	v.Plan = tracking.Plan{} // its AllowOutage applied only during the run
+	v.Plan = runstate.Plan{} // its AllowOutage applied only during the run
 	return v.checkLimits("", v.Self)
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -64,7 +65,7 @@ func (v *View) limitHistory() []string {
 
 // NoteCommit records an operator's commit of version in run: the version is no longer rejected, and in a fleet no older
 // binary may use the shared data again.
-func (v View) NoteCommit(run *tracking.Run, version string) {
+func (v View) NoteCommit(run *runstate.Run, version string) {
 	clearRejection(run, version)
 	if !v.Fleet {
 		return
@@ -72,7 +73,7 @@ func (v View) NoteCommit(run *tracking.Run, version string) {
 
 	// A commit ends the bake time, and leaves no version to roll back to.
 	fleet := &run.Fleet
-	fleet.Before = tracking.Archive{}
+	fleet.Before = runstate.Archive{}
 	fleet.Terms.BakeEnds = time.Time{}
 
 	if v.tooOld(version) {
@@ -88,7 +89,7 @@ func (v View) NoteCommit(run *tracking.Run, version string) {
 // commitBelowMinimum records in fleet the commit of version, although a newer release has already raised the minimum
 // version above it. An operator can still retract that minimum, but no further than to version, which therefore becomes
 // the first, permanent entry in the history of minimums.
-func (v *View) commitBelowMinimum(fleet *tracking.FleetState, version string) {
+func (v *View) commitBelowMinimum(fleet *runstate.FleetState, version string) {
 	history := v.limitHistory()
 	if v.precedes(version, history[0]) {
 		return // the permanent limit is higher already
@@ -142,11 +143,11 @@ func (v *View) Replaceable() bool {
 
 // Abandon returns the run cancelled immediately, without waiting for active turns. why is included in its final
 // message.
-func (v *View) Abandon(by, why string) tracking.Run {
+func (v *View) Abandon(by, why string) runstate.Run {
 	run := v.Draft()
 	run.Wish = tracking.Cancel
 	run.CancelledBy = by
-	run.Back = tracking.Back{} // no queued rollback follows
+	run.Back = runstate.Back{} // no queued rollback follows
 
 	text := "cancelled" + By(by) + " without waiting for any member: " + why
 	return v.FailRun(run, "", reasons.Cancelled, text).Run
@@ -155,7 +156,7 @@ func (v *View) Abandon(by, why string) tracking.Run {
 // DeclareUnchanged returns the run after an operator has declared that the failed migration of version has not changed
 // the schema. That lifts the version's ban on older binaries (NoWayBack), so that they may serve again, and cancels an
 // upgrade to it. The result is nil if the declaration is on record already.
-func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
+func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*runstate.Run, error) {
 	// A commit makes a minimum version permanent. A stored record may not show that yet, so apply it here.
 	if !v.Run.Committed.IsZero() {
 		v.NoteCommit(&v.Run, commonVersion(&v.Run))
@@ -173,15 +174,15 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 	run.Waiting = v.Run.Waiting
 	if v.installs(version) {
 		run = v.Abandon(by, "the schema is declared unchanged")
-		run.SetNote(tracking.RunNote{Of: run.ID, By: by, Cancel: true, Note: note})
+		run.SetNote(runstate.RunNote{Of: run.ID, By: by, Cancel: true, Note: note})
 	}
 
 	fleet := &run.Fleet
-	v.retractMinimum(fleet, tracking.Retraction{Version: version, By: by, At: v.Now})
+	v.retractMinimum(fleet, runstate.Retraction{Version: version, By: by, At: v.Now})
 
 	// The release counts as rolled back.
 	if before := v.ranBefore(version); before != "" && before != version {
-		rolledBack := tracking.Outcome{Version: version, At: v.Now, BackTo: before}
+		rolledBack := runstate.Outcome{Version: version, At: v.Now, BackTo: before}
 		fleet.Outcomes = withOutcome(Outcomes(&run), rolledBack)
 	}
 
@@ -195,7 +196,7 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 
 // retractMinimum makes the previous minimum version of fleet apply again, and records retraction. The caller has made
 // sure that the retracted version is the last entry in the history of minimums, and not the only one.
-func (v *View) retractMinimum(fleet *tracking.FleetState, retraction tracking.Retraction) {
+func (v *View) retractMinimum(fleet *runstate.FleetState, retraction runstate.Retraction) {
 	history := v.limitHistory()
 	fleet.Limits = history[:len(history)-1]
 	fleet.Oldest = fleet.Limits[len(fleet.Limits)-1]
@@ -243,7 +244,7 @@ func (v *View) installs(version string) bool {
 
 // retraction returns an operator's declaration that the migration of version left the schema unchanged, which lets
 // older binaries serve again. It returns nil if there is none, or if version is being installed again.
-func (v *View) retraction(version string) *tracking.Retraction {
+func (v *View) retraction(version string) *runstate.Retraction {
 	if v.installs(version) {
 		return nil
 	}
@@ -258,8 +259,8 @@ func (v *View) retraction(version string) *tracking.Retraction {
 }
 
 // withoutRetraction returns a copy of all without the declaration that version left the schema unchanged.
-func withoutRetraction(all []tracking.Retraction, version string) []tracking.Retraction {
-	return slices.DeleteFunc(slices.Clone(all), func(r tracking.Retraction) bool { return r.Version == version })
+func withoutRetraction(all []runstate.Retraction, version string) []runstate.Retraction {
+	return slices.DeleteFunc(slices.Clone(all), func(r runstate.Retraction) bool { return r.Version == version })
 }
 
 // MayMigrate returns a refusal if the local application may not migrate the shared data, because its version is being

@@ -3,7 +3,7 @@ package decide
 import (
 	"testing"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 )
 
 // A member lifts its ban on rollbacks only if no NoWayBack of its own version or a later one is still in force.
@@ -25,7 +25,7 @@ func TestRollbackBanAfterRetraction(t *testing.T) {
 			v.Local.Version = c.running
 			v.Local.BarredVersion = c.previous
 			v.Run.Fleet.Oldest = c.minimum
-			v.Run.Fleet.Retracted = []tracking.Retraction{{Version: "1.4.0"}}
+			v.Run.Fleet.Retracted = []runstate.Retraction{{Version: "1.4.0"}}
 
 			if got := v.rollbackBanRetracted(); got != c.lifted {
 				t.Errorf("lifted: %v, want %v", got, c.lifted)

@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -49,7 +50,7 @@ func (v *View) isStranded(id string) bool {
 
 // cannotHold returns why a member refuses the staged release or has no space for it. It returns nil if the member has
 // the release, or may still obtain it. It reads Report.Lacks, in which a member explains why it has no copy.
-func (v *View) cannotHold(id string) *tracking.Lack {
+func (v *View) cannotHold(id string) *runstate.Lack {
 	lack := v.Reports[id].Lacks
 	if lack == nil || lack.Run != v.Run.ID {
 		return nil

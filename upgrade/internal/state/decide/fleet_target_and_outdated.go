@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -71,7 +72,7 @@ func (v *View) Unreadable(to string) error {
 func (v *View) Unshared(version string) bool { return !v.tooOld(version) }
 
 // noteGrant updates the version history in fleet when a turn is granted to a member that runs version from.
-func (v *View) noteGrant(fleet *tracking.FleetState, from string) {
+func (v *View) noteGrant(fleet *runstate.FleetState, from string) {
 	// A rollback of the fleet's target stops catch-ups to that version, even if the rollback does not finish.
 	if v.Run.Kind == tracking.KindRollback {
 		if v.Run.From == fleet.Target.Version {
@@ -93,7 +94,7 @@ func (v *View) noteGrant(fleet *tracking.FleetState, from string) {
 
 // noteHealthy lowers the minimum version for the shared data in fleet to the run's release, once that has proved
 // healthy on a member. An operator who installs a release below the minimum is assumed to know better.
-func (v *View) noteHealthy(fleet *tracking.FleetState) {
+func (v *View) noteHealthy(fleet *runstate.FleetState) {
 	if v.Run.Kind != tracking.KindRollback && v.tooOld(v.RunVersion()) {
 		fleet.Oldest = v.RunVersion()
 	}
@@ -111,7 +112,7 @@ func withPast(past []string, version string) []string {
 
 // setTarget makes the release of the finished run the fleet's target version, and updates the rollback target. It edits
 // run, a draft, and reads the state before that edit from v.
-func (v *View) setTarget(run *tracking.Run) {
+func (v *View) setTarget(run *runstate.Run) {
 	// Rejected derives some versions from fleet fields. Store its result, so that resetting those fields loses none.
 	run.Rejected = v.Rejected()
 	fleet := &run.Fleet
@@ -121,7 +122,7 @@ func (v *View) setTarget(run *tracking.Run) {
 	// Members that join or return later install the target on their own, under the rules of this run.
 	fleet.SetBy = run.ID
 	fleet.Skip = run.Overrides
-	fleet.Terms = tracking.Terms{Of: run.ID, Chain: run.Chain(), Rules: run.Rules}
+	fleet.Terms = runstate.Terms{Of: run.ID, Chain: run.Chain(), Rules: run.Rules}
 	if run.Rules.BakeTime > 0 {
 		fleet.Terms.BakeEnds = v.Now.Add(run.Rules.BakeTime)
 	}
@@ -142,7 +143,7 @@ func (v *View) setTarget(run *tracking.Run) {
 
 // setTargetAfterUpgrade makes the release of the finished upgrade run the fleet's target version, and updates
 // Fleet.Before, the version that a rollback restores. run is a draft.
-func (v *View) setTargetAfterUpgrade(run *tracking.Run) {
+func (v *View) setTargetAfterUpgrade(run *runstate.Run) {
 	fleet := &run.Fleet
 	oldTarget := fleet.Target
 	fleet.Target = run.Archive
@@ -153,7 +154,7 @@ func (v *View) setTargetAfterUpgrade(run *tracking.Run) {
 
 // rollbackArchiveAfterUpgrade returns the release that a fleet's rollback restores after the finished upgrade run,
 // which has replaced oldTarget. It returns the zero Archive if there is none.
-func (v *View) rollbackArchiveAfterUpgrade(run *tracking.Run, oldTarget tracking.Archive) tracking.Archive {
+func (v *View) rollbackArchiveAfterUpgrade(run *runstate.Run, oldTarget runstate.Archive) runstate.Archive {
 	release := run.Archive.Version
 	ranEarlier := v.ranBefore(release)
 
@@ -174,14 +175,14 @@ func (v *View) rollbackArchiveAfterUpgrade(run *tracking.Run, oldTarget tracking
 
 	// The old target is unsuitable, so the rollback target stays what it was.
 	if run.Fleet.Before.Version == release {
-		return tracking.Archive{} // a release is not its own rollback target
+		return runstate.Archive{} // a release is not its own rollback target
 	}
 	return run.Fleet.Before
 }
 
 // setTargetAfterRollback makes the version that the finished rollback run has restored the fleet's target version, and
 // marks the release that it has left as undone. run is a draft.
-func setTargetAfterRollback(run *tracking.Run) {
+func setTargetAfterRollback(run *runstate.Run) {
 	fleet := &run.Fleet
 	restored := run.Archive.Version
 
@@ -196,7 +197,7 @@ func setTargetAfterRollback(run *tracking.Run) {
 		default:
 			fleet.Target = run.Archive
 		}
-		fleet.Before = tracking.Archive{}
+		fleet.Before = runstate.Archive{}
 	}
 
 	// The rollback has left run.From. That version counts as undone only if it is not the target as well.

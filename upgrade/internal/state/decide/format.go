@@ -4,13 +4,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // This file formats parts of messages.
 
 // signedBy describes the signers of a for the transcript.
-func signedBy(a tracking.Archive) string {
+func signedBy(a runstate.Archive) string {
 	if a.Unsigned {
 		return "NOT signed, accepted because unsigned archives are allowed here"
 	}

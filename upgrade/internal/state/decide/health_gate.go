@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -52,7 +53,7 @@ func (v *View) healthGate(turn tracking.Turn) Step {
 }
 
 // healthyTrialWait returns why the trial in turn continues although its binary is healthy, or nil if it has passed.
-func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *tracking.Rejoin) *tracking.Waiting {
+func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *runstate.Rejoin) *tracking.Waiting {
 	id := turn.Member
 	minHealthy := v.Plan.Rules.MinHealthy
 	healthyFor := v.Local.HealthyFor[id]

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -42,12 +43,12 @@ func (l *loneMember) perform(step Step) {
 			l.Run = l.FailRun(l.Draft(), l.Self, "ArchiveLost", "").Run
 		default:
 			l.Local.ArchiveMissing = true
-			l.Local.FetchFailure = &tracking.Lack{Run: l.Run.ID, Reason: "ArchiveLost", Refused: true}
+			l.Local.FetchFailure = &runstate.Lack{Run: l.Run.ID, Reason: "ArchiveLost", Refused: true}
 		}
 	case ActCheck:
-		report.Checked = &tracking.Checked{Run: l.Run.ID, Reason: "ArchiveLost", Text: "does not have the release"}
+		report.Checked = &runstate.Checked{Run: l.Run.ID, Reason: "ArchiveLost", Text: "does not have the release"}
 	case ActWritePlan:
-		l.Plan = tracking.Plan{Run: l.Run.ID, Members: []string{l.Self}, Rules: three().Plan.Rules}
+		l.Plan = runstate.Plan{Run: l.Run.ID, Members: []string{l.Self}, Rules: three().Plan.Rules}
 	case ActPrepare:
 		failOwnTurn("PrepareFailed")
 	case ActRequestRestart:
@@ -78,7 +79,7 @@ func (l *loneMember) perform(step Step) {
 }
 
 // update brings the member's report up to date.
-func (l *loneMember) update(report *tracking.Report) {
+func (l *loneMember) update(report *runstate.Report) {
 	report.Boot = l.Boot
 	report.Addr = l.Local.Addr
 	report.Program = l.Local.Digest
@@ -93,7 +94,7 @@ func (l *loneMember) update(report *tracking.Report) {
 	}
 
 	if l.AcceptedTurn() != nil {
-		report.Last = &tracking.LastWord{Run: l.Run.ID, Attempt: l.Run.Turn(l.Self).Attempt, State: tracking.Done}
+		report.Last = &runstate.LastWord{Run: l.Run.ID, Attempt: l.Run.Turn(l.Self).Attempt, State: tracking.Done}
 	}
 	if lost := l.LostBinary(); lost != nil {
 		report.Last = lost

@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -12,7 +13,7 @@ import (
 // which members keep besides the default rollback target.
 
 // LastGood returns the version that members must keep because its successor has raised an alarm, or "".
-func LastGood(r *tracking.Run) string {
+func LastGood(r *runstate.Run) string {
 	if !r.Committed.IsZero() || r.LastGood == ranLast(r) {
 		return ""
 	}
@@ -20,19 +21,19 @@ func LastGood(r *tracking.Run) string {
 }
 
 // lastGoodArchive returns a fleet's archive of the last good version, or the zero Archive.
-func lastGoodArchive(r *tracking.Run) tracking.Archive {
+func lastGoodArchive(r *runstate.Run) runstate.Archive {
 	if a := r.Fleet.LastGood; a.Version == LastGood(r) {
 		return a
 	}
-	return tracking.Archive{}
+	return runstate.Archive{}
 }
 
 // ranLast returns the last version that ran on all members, or "" if none is known.
-func ranLast(r *tracking.Run) string { return Before(r.Ran, "") }
+func ranLast(r *runstate.Run) string { return Before(r.Ran, "") }
 
 // KeepLastGood makes members keep the last good binary if run is an upgrade that replaces a release under an alarm. It
 // records that release in run.Unhealthy, and the version before it in run.LastGood. It reports whether run has changed.
-func KeepLastGood(run *tracking.Run, alarms []api.Alarm) bool {
+func KeepLastGood(run *runstate.Run, alarms []api.Alarm) bool {
 	replaced := ranLast(run)
 	if run.Kind == tracking.KindRollback || !situation.AlarmOn(alarms, replaced) {
 		return false
@@ -60,7 +61,7 @@ func KeepLastGood(run *tracking.Run, alarms []api.Alarm) bool {
 }
 
 // carryLastGood copies the last good version to next, the run that replaces the current one.
-func (v *View) carryLastGood(next *tracking.Run) {
+func (v *View) carryLastGood(next *runstate.Run) {
 	old := &v.Run
 	if next.LastGood != "" || !old.Committed.IsZero() {
 		return
@@ -82,7 +83,7 @@ func (v *View) carryLastGood(next *tracking.Run) {
 
 // leftGoodReleaseForAlarmedOne reports whether run is an operator's finished rollback from a release that had neither
 // failed nor raised an alarm, to a version that now has an alarm. The release that it left is then the last good one.
-func leftGoodReleaseForAlarmedOne(run *tracking.Run) bool {
+func leftGoodReleaseForAlarmedOne(run *runstate.Run) bool {
 	if !finished(run) || !OperatorLeaves(run, run.From) {
 		return false
 	}

@@ -4,15 +4,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // RolledBackLate returns the version that was rolled back automatically although the run r shows no failure, or "".
 // Either r is that rollback, or a member in reports has rolled back locally since r has ended or was staged.
 //
 // The answer lasts until r is committed, removed or replaced, or packages take over.
-func RolledBackLate(r *tracking.Run, reports []api.PeerReport) string {
+func RolledBackLate(r *runstate.Run, reports []peerapi.Report) string {
 	if r.ID == "" || r.Superseded == r.ID {
 		return ""
 	}
@@ -27,7 +28,7 @@ func RolledBackLate(r *tracking.Run, reports []api.PeerReport) string {
 	}
 
 	lastChange := slices.MaxFunc([]time.Time{r.Staged, r.Ended, r.Removed, r.Committed}, time.Time.Compare)
-	latest := api.PeerSetback{At: lastChange}
+	latest := peerapi.Setback{At: lastChange}
 	for _, report := range reports {
 		// A member also notes a setback while its release is failing, and has not been rolled back yet.
 		hasLeft := report.Setback.Version != report.Version

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -163,7 +164,7 @@ func (v *View) canTakeOverLeadership(member cluster.Member) bool {
 
 // HasTurn reports whether member has a turn in the run r, or in its rolling restart or drain. Such a member is about to
 // stop or has only just started, so it should not become the leader.
-func HasTurn(r *tracking.Run, member string) bool {
+func HasTurn(r *runstate.Run, member string) bool {
 	inRestart := r.Restart.InProgress() && r.Restart.Turn != nil && r.Restart.Turn.Member == member
 	return inRestart || r.Turn(member) != nil
 }

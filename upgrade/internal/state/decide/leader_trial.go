@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -16,7 +17,7 @@ import (
 // its failure.
 
 // HasLeaderTrial reports whether r, in any status, is an upgrade that judges its new binary as the leader.
-func HasLeaderTrial(r *tracking.Run) bool {
+func HasLeaderTrial(r *runstate.Run) bool {
 	return HasAnalysis(r) && !slices.Contains(r.Overrides, api.CheckLeaderTrial)
 }
 
@@ -26,7 +27,7 @@ func (v *View) AwaitsLeader(t tracking.Turn) bool { return beforeRestart(t) && t
 
 // beginLeaderTrial marks the newly granted turn of member in run, if member is the last voter, so that it keeps its old
 // binary until the new one has passed a trial as the leader.
-func (v *View) beginLeaderTrial(run *tracking.Run, member string) {
+func (v *View) beginLeaderTrial(run *runstate.Run, member string) {
 	if v.Fleet || !AnalyzesCanaries(&v.Run) || !v.isLastVoter(member) {
 		return
 	}
@@ -80,7 +81,7 @@ func (v *View) leaderTrialAhead() bool {
 
 // carryLeaderTrial keeps the last voter waiting for the test of the new binary as the leader when the coordinator
 // changes. run is the draft with which the local member takes over.
-func (v *View) carryLeaderTrial(run *tracking.Run) {
+func (v *View) carryLeaderTrial(run *runstate.Run) {
 	for i := range run.Turns {
 		turn := &run.Turns[i]
 		if !v.AwaitsLeader(*turn) {
@@ -247,7 +248,7 @@ func (v *View) waitForTrial(t tracking.Turn, while string) Step {
 }
 
 // endWait returns the step that writes the draft run, and lets member, the last voter, continue with its timeout reset.
-func endWait(run tracking.Run, member string) Step {
+func endWait(run runstate.Run, member string) Step {
 	turn := run.Turn(member)
 	if turn == nil {
 		return writeRun(run)
@@ -283,7 +284,7 @@ func (v *View) upgradeAtOnce(member, why string) Step {
 }
 
 // MovesLeadership reports whether a run or a rolling restart is restarting members, and so decides who leads.
-func MovesLeadership(r *tracking.Run) bool {
+func MovesLeadership(r *runstate.Run) bool {
 	advances := r.Status == tracking.Working && r.Wish != tracking.Pause && r.Waiting == nil
 	restarts := r.Restart.InProgress() && situation.Holder(r.Restart) == ""
 	return advances || len(r.Turns) > 0 || restarts

@@ -8,12 +8,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
 // RollbackBar returns why no member may roll back the upgrade r automatically, or "".
-func RollbackBar(r *tracking.Run) string {
+func RollbackBar(r *runstate.Run) string {
 	if r.NoRollbackOf != r.Chain() {
 		return ""
 	}
@@ -36,7 +37,7 @@ func (v *View) rollbackBlocker() string {
 }
 
 // leaderFailure returns the failure of the new binary as the leader; nil if it has not failed.
-func (v *View) leaderFailure() *tracking.Failure {
+func (v *View) leaderFailure() *runstate.Failure {
 	if v.Fleet {
 		return nil
 	}
@@ -59,10 +60,10 @@ func (v *View) leaderFailure() *tracking.Failure {
 		switch {
 		case v.snapshotOf(id) == SnapshotCrashed:
 			text := fmt.Sprintf("failed the snapshot trial: %s %s%s", v.RunVersion(), standing.LeaderFailure, hint)
-			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed, Text: text}
+			return &runstate.Failure{Member: id, Reason: reasons.LeaderFailed, Text: text}
 		case standing.LeaderFailure != "":
 			text := fmt.Sprintf("did not work as the leader: %s %s", v.RunVersion(), standing.LeaderFailure)
-			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed, Text: text}
+			return &runstate.Failure{Member: id, Reason: reasons.LeaderFailed, Text: text}
 		case standing.LeaderCrashes > 0:
 			crashedOn = append(crashedOn, id)
 			crashes += standing.LeaderCrashes
@@ -75,7 +76,7 @@ func (v *View) leaderFailure() *tracking.Failure {
 	}
 	text := fmt.Sprintf("did not work as the leader: %s crashed %d times, on %s%s",
 		v.RunVersion(), crashes, list(crashedOn, " and "), hint)
-	return &tracking.Failure{Member: crashedOn[0], Reason: reasons.LeaderFailed, Text: text}
+	return &runstate.Failure{Member: crashedOn[0], Reason: reasons.LeaderFailed, Text: text}
 }
 
 // HadUnknownExits reports whether exits of unknown cause have counted against the new binary as the leader, or in a
@@ -104,7 +105,7 @@ func (v *View) failedLeader() string {
 
 // undoFailedLeader queues a rollback of all members in run, and stores the evidence, if run is about to fail because
 // the new binary failed as the leader. It returns a clause for the final message, or "" if that is not the cause.
-func (v *View) undoFailedLeader(run *tracking.Run) string {
+func (v *View) undoFailedLeader(run *runstate.Run) string {
 	leader := v.failedLeader()
 	if leader == "" || run.Wish == tracking.Cancel {
 		return "" // the run ends for another cause
@@ -130,7 +131,7 @@ func (v *View) undoFailedLeader(run *tracking.Run) string {
 }
 
 // queueLeaderRollback queues in run a rollback to version target, because the new binary has failed on leader.
-func (v *View) queueLeaderRollback(run *tracking.Run, leader, target string) {
+func (v *View) queueLeaderRollback(run *runstate.Run, leader, target string) {
 	// The rollback has the rules of the upgrade, but neither pauses nor has a bake time.
 	rules := run.Rules
 	rules.PauseAfter = 0
@@ -141,7 +142,7 @@ func (v *View) queueLeaderRollback(run *tracking.Run, leader, target string) {
 		cause = "crashed in a snapshot"
 	}
 
-	run.Back = tracking.Back{
+	run.Back = runstate.Back{
 		Of:        run.ID,
 		Run:       LeaderRollback(run.ID),
 		To:        target,
@@ -170,11 +171,11 @@ func RunID(random [8]byte) string {
 }
 
 // FailedAsLeader reports whether r shows that version has failed as the leader, or has an alarm in that role.
-func FailedAsLeader(r *tracking.Run, version string) bool {
+func FailedAsLeader(r *runstate.Run, version string) bool {
 	if r.Reason == reasons.LeaderFailed && r.Archive.Version == version {
 		return true
 	}
-	return slices.ContainsFunc(storedAlarms(r), func(a tracking.RunAnalysis) bool {
+	return slices.ContainsFunc(storedAlarms(r), func(a runstate.RunAnalysis) bool {
 		return a.Evidence != nil && a.Evidence.Leader && a.Evidence.Version == version
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -74,8 +75,8 @@ func TestDamagedMemberIsNoSuccessor(t *testing.T) {
 		v := lastTurn()
 		v.Plan.Forgotten = c.excluded
 		for _, id := range c.damaged {
-			v.report(id, func(r *tracking.Report) {
-				r.Standing = tracking.Standing{Boot: r.Boot, Damaged: "its checksum differs"}
+			v.report(id, func(r *runstate.Report) {
+				r.Standing = runstate.Standing{Boot: r.Boot, Damaged: "its checksum differs"}
 			})
 		}
 
@@ -91,8 +92,8 @@ func TestDamagedMemberIsNoSuccessor(t *testing.T) {
 // Damage that an earlier process has reported does not keep a member from being the successor.
 func TestOutdatedDamageIsIgnored(t *testing.T) {
 	v := lastTurn()
-	v.report("m2", func(r *tracking.Report) {
-		r.Standing = tracking.Standing{Boot: "earlier", Damaged: "its checksum differs"}
+	v.report("m2", func(r *runstate.Report) {
+		r.Standing = runstate.Standing{Boot: "earlier", Damaged: "its checksum differs"}
 	})
 
 	want := writesTurns("m1:prepared to m2")

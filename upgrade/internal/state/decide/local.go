@@ -3,6 +3,7 @@ package decide
 import (
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -58,7 +59,7 @@ type LocalRelease struct {
 	// ArchiveMissing reports whether the archive was missing from the local store when last needed, or was rejected.
 	ArchiveMissing bool
 	// FetchFailure explains why this member could not obtain the release. It is nil if nothing has failed.
-	FetchFailure *tracking.Lack
+	FetchFailure *runstate.Lack
 	// Fetching reports whether the release is being fetched in the background.
 	Fetching bool
 	// StaleBlobs reports whether the archive store may contain files that the record no longer refers to.
@@ -72,7 +73,7 @@ type LocalTurn struct {
 	NotReadyReason string
 	// Busy is the application's request to postpone the turn, as the report should show it. It is set only in the
 	// control loop.
-	Busy tracking.Busy
+	Busy runstate.Busy
 	// RestartError explains why this member's restart was aborted in this run. It is "" if it was not.
 	RestartError string
 	// RollbackReason explains why this run's binary was rolled back on this machine. It is "" if it was not.
@@ -133,7 +134,7 @@ type LocalTrial struct {
 	Observed bool
 	// Rejoin is the health that this process has just observed, for its report. It is nil unless its turn is in the
 	// rejoining state.
-	Rejoin *tracking.Rejoin
+	Rejoin *runstate.Rejoin
 	// SoakLeft is the time left until the binary has been healthy for MinHealthy, or 0 if it is not waiting for that.
 	SoakLeft time.Duration
 	// Analysis is the latest result of canary analysis, or nil if there is none.
@@ -170,7 +171,7 @@ type LocalTimers struct {
 // LocalReplica describes this member as a replica and as the leader. It is not used in fleets.
 type LocalReplica struct {
 	// Standing is this member's condition, such as being stalled or damaged, as the report should show it.
-	Standing tracking.Standing
+	Standing runstate.Standing
 
 	// Crashes counts the crashes of the running binary while it is observed.
 	Crashes int
@@ -180,7 +181,7 @@ type LocalReplica struct {
 	Diverged bool
 	// LostLeadership is the ID of the run in which this process lost leadership while requests were failing, or "".
 	LostLeadership string
-	// UnknownExits is as in tracking.Report.
+	// UnknownExits is as in runstate.Report.
 	UnknownExits string
 	// Snapshots reports whether the backend can take a snapshot on request.
 	Snapshots bool
@@ -199,7 +200,7 @@ type LocalReplica struct {
 // LocalFleet describes this member's condition in a fleet.
 type LocalFleet struct {
 	// Presence is the state that this member publishes to the fleet, as the report should show it.
-	Presence tracking.Presence
+	Presence runstate.Presence
 	// ReadinessWaived reports whether the run skips the readiness check, and so includes members that are not ready.
 	ReadinessWaived bool
 	// ArchiveUnshared reports whether this member has yet to see the staged archive in the fleet's store.
@@ -226,5 +227,5 @@ type LocalFleet struct {
 	// BarredVersion is the previous version if the journal records that it cannot read the data, and otherwise "".
 	BarredVersion string
 	// Outcomes is the journal's copy of the fleet's installations and rollbacks, which outlasts lost database commits.
-	Outcomes []tracking.Outcome
+	Outcomes []runstate.Outcome
 }

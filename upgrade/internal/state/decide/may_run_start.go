@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -209,7 +210,7 @@ type Launch struct {
 
 // ApplyTo copies the operator's options into p. Allowing an outage, excluding members or restoring data also changes
 // the plan's ID.
-func (l Launch) ApplyTo(p *tracking.Plan) {
+func (l Launch) ApplyTo(p *runstate.Plan) {
 	p.Forgotten = l.Forget
 	p.Rules.AllowOutage = l.AllowOutage
 	p.Rules.PauseAfter = l.PauseAfter

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -138,7 +139,7 @@ func (v *View) needsRelease(turn *tracking.Turn) bool {
 
 // releaseUnreported reports whether the local member's report is out of date about whether the member has the release,
 // or why it does not.
-func (v *View) releaseUnreported(report tracking.Report) bool {
+func (v *View) releaseUnreported(report runstate.Report) bool {
 	hasRelease := v.Local.VerifiedSums != "" && v.Local.VerifiedSums == v.Run.Archive.Sums
 	if hasRelease {
 		return !v.Holds(report) || report.Lacks != nil
@@ -152,7 +153,7 @@ func (v *View) releaseUnreported(report tracking.Report) bool {
 
 // fetchFailureUnreported reports whether the local member's report is out of date about why the member could not fetch
 // the release.
-func (v *View) fetchFailureUnreported(report tracking.Report) bool {
+func (v *View) fetchFailureUnreported(report runstate.Report) bool {
 	current := v.Local.FetchFailure
 	reported := report.Lacks
 	if reported == nil || reported.Run != v.Run.ID {
@@ -167,7 +168,7 @@ func (v *View) fetchFailureUnreported(report tracking.Report) bool {
 
 // Holds reports whether the member that wrote r has verified and stored the release for this run. A copy reported for
 // an earlier run may have been deleted.
-func (v *View) Holds(r tracking.Report) bool {
+func (v *View) Holds(r runstate.Report) bool {
 	return r.Holds != "" && r.Holds == v.Run.Archive.Sums && r.HoldsFor == v.Run.ID
 }
 

@@ -8,13 +8,14 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // withMembers returns a staged run among n healthy members with 64-byte IDs.
 func withMembers(n int) View {
-	v := View{Run: tracking.Run{ID: "R0", Status: tracking.Staged}, Reports: map[string]tracking.Report{}}
+	v := View{Run: runstate.Run{ID: "R0", Status: tracking.Staged}, Reports: map[string]runstate.Report{}}
 	for i := range n {
 		id := fmt.Sprintf("%064d", i)
 		v.Members = append(v.Members, cluster.Member{
@@ -23,7 +24,7 @@ func withMembers(n int) View {
 			Voter:   i < 3,
 			Leader:  i == 0,
 		})
-		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: []string{features.Label}}
+		v.Reports[id] = runstate.Report{Boot: "b", FeaturesOf: "b", Features: []string{features.Label}}
 	}
 	v.Self = string(v.Members[0].ID)
 	return v

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -180,7 +181,7 @@ func TestDecideMember(t *testing.T) {
 			edit: func(v *View) {
 				v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b2" })
 				v.Local.Digest = "new"
-				v.Local.Rejoin = &tracking.Rejoin{Run: "R", Boot: "b2"}
+				v.Local.Rejoin = &runstate.Rejoin{Run: "R", Boot: "b2"}
 			},
 			want: outcome{Do: ActReport},
 		},

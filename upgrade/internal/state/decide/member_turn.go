@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -328,7 +329,7 @@ func (v *View) rejoiningStep(turn tracking.Turn) Step {
 // SameTurn reports whether a step that the local member chose for its turn from v is still valid for the run newer.
 // That is so if only other turns, or informational fields, have changed. The member can then repeat a conflicting write
 // without deciding again.
-func (v *View) SameTurn(newer *tracking.Run) bool {
+func (v *View) SameTurn(newer *runstate.Run) bool {
 	before := v.Run.Turn(v.Self)
 	after := newer.Turn(v.Self)
 	if before == nil || after == nil {

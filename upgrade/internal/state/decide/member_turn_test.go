@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -46,8 +47,8 @@ func TestBinaryLostInAnAcceptedTurn(t *testing.T) {
 		v.Local = Local{LocalBinary: LocalBinary{Digest: c.digest}, LocalTurn: c.turn}
 		v.turnOf2(tracking.Accepted, nil)
 		if c.hasReported {
-			v.report("m2", func(r *tracking.Report) {
-				r.Last = &tracking.LastWord{Run: "R", Attempt: 1, State: tracking.Done, Program: "new"}
+			v.report("m2", func(r *runstate.Report) {
+				r.Last = &runstate.LastWord{Run: "R", Attempt: 1, State: tracking.Done, Program: "new"}
 			})
 		}
 

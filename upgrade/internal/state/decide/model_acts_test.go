@@ -1,6 +1,9 @@
 package decide
 
-import "github.com/leaderlast/leaderlast/tracking"
+import (
+	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/tracking"
+)
 
 // swap replaces the run, if it is still the one that was loaded.
 func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) {
@@ -123,7 +126,7 @@ func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world
 	}
 
 	reported := pend{do: ActPrepare, done: true, own: true, fresh: d.fresh}
-	reported.run = m.next(nextKey{what: "prepared", run: d.run, who: i}, func(v View) tracking.Run {
+	reported.run = m.next(nextKey{what: "prepared", run: d.run, who: i}, func(v View) runstate.Run {
 		return v.TurnStep(v.Self, tracking.Prepared, "", nil).Run
 	})
 	m.then(w, i, reported, e, emit)
@@ -133,7 +136,7 @@ func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world
 		w.budget.fail--
 		e.kind = "fails"
 		e.by = byOthers
-		reported.run = m.next(nextKey{what: "failed", run: d.run, who: i}, func(v View) tracking.Run {
+		reported.run = m.next(nextKey{what: "failed", run: d.run, who: i}, func(v View) runstate.Run {
 			return v.FailTurn(*v.Run.Turn(v.Self), "PrepareFailed", "").Run
 		})
 		m.then(w, i, reported, e, emit)
@@ -159,14 +162,14 @@ func (m *model) ask(w world, i int, d pend, e event, emit func(event, *world)) {
 		nonce++
 	}
 
-	next := m.next(nextKey{what: "ask", run: d.run, who: i, nonce: nonce}, func(v View) tracking.Run {
+	next := m.next(nextKey{what: "ask", run: d.run, who: i, nonce: nonce}, func(v View) runstate.Run {
 		return withNewRequest(&v, nonce)
 	})
 	m.then(w, i, pend{do: ActRequestRestart, done: true, own: true, fresh: d.fresh, nonce: nonce, run: next}, e, emit)
 }
 
 // withNewRequest returns the run of v, with a new restart request in the member's own turn.
-func withNewRequest(v *View, nonce uint8) tracking.Run {
+func withNewRequest(v *View, nonce uint8) runstate.Run {
 	run := v.Draft()
 	turn := run.Turn(v.Self)
 	turn.Asked = nonceName(nonce)

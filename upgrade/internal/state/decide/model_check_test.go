@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -102,7 +103,7 @@ func (m *model) judge(before uint32, w *world) string {
 }
 
 // judgeTurn checks a turn of the run that has replaced old, by invariants 7, 11 and 18.
-func (m *model) judgeTurn(w *world, old *tracking.Run, turn *tracking.Turn) string {
+func (m *model) judgeTurn(w *world, old *runstate.Run, turn *tracking.Turn) string {
 	i := memberIndex(turn.Member)
 	var from tracking.State
 	if was := old.Turn(turn.Member); was != nil {
@@ -129,7 +130,7 @@ func (m *model) judgeTurn(w *world, old *tracking.Run, turn *tracking.Turn) stri
 }
 
 // checkFinish checks that every member of a finished run has the target installed, and runs it.
-func (m *model) checkFinish(w *world, run *tracking.Run) string {
+func (m *model) checkFinish(w *world, run *runstate.Run) string {
 	target := m.target(w)
 	for i := range m.n {
 		inPlan := hasBit(w.frozen, i) || slices.Contains(run.Joined, memberName(i)) // otherwise it joined later

@@ -1,6 +1,9 @@
 package decide
 
-import "github.com/leaderlast/leaderlast/tracking"
+import (
+	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/tracking"
+)
 
 // A choice is the set of timers that have expired when a member reads the record.
 type choice uint8
@@ -48,7 +51,7 @@ type nextKey struct {
 }
 
 // next returns the run that make leads to, as member k.who sees the run k.run.
-func (m *model) next(k nextKey, make func(View) tracking.Run) uint32 {
+func (m *model) next(k nextKey, make func(View) runstate.Run) uint32 {
 	if id, ok := m.nexts[k]; ok {
 		return id
 	}
@@ -164,7 +167,7 @@ func (m *model) interpret(w *world, i int, v View, step Step) decision {
 }
 
 // interpretSwap is like interpret, for a step that replaces the run of v with next.
-func (m *model) interpretSwap(w *world, v *View, next tracking.Run) decision {
+func (m *model) interpretSwap(w *world, v *View, next runstate.Run) decision {
 	queuesRollback := next.GoesBack() && !v.Run.GoesBack() && next.ID == v.Run.ID
 	if queuesRollback {
 		next.Back.Run = rollbackAfter(next.ID) // the model knows a rollback by its name

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -87,7 +88,7 @@ func (s *drainSearch) outcome(c *drainCluster, call drainCall) *drainOutcome {
 
 // perform makes call as the member m, whose view is v. It returns the run to write and the error for the requester,
 // either of which may be nil, and adds all other results to o.
-func (s *drainSearch) perform(v View, m drainMember, call drainCall, o *drainOutcome) (*tracking.Run, error) {
+func (s *drainSearch) perform(v View, m drainMember, call drainCall, o *drainOutcome) (*runstate.Run, error) {
 	switch call.kind {
 	case callRestartTimeout:
 		expireRestartLimits(&v)
@@ -114,7 +115,7 @@ func (s *drainSearch) perform(v View, m drainMember, call drainCall, o *drainOut
 }
 
 // takeStep calls Next, and returns the run that the step writes, or nil.
-func takeStep(v View, o *drainOutcome) *tracking.Run {
+func takeStep(v View, o *drainOutcome) *runstate.Run {
 	step := Next(v)
 	o.do = step.Do
 
@@ -147,7 +148,7 @@ func takeStep(v View, o *drainOutcome) *tracking.Run {
 }
 
 // askRestartIn completes the ActRestartAsk that m has decided on. The record may have changed since.
-func askRestartIn(v View, m drainMember) *tracking.Run {
+func askRestartIn(v View, m drainMember) *runstate.Run {
 	if m.drainedFor != noRestart {
 		return v.AskRestart(m.asksIn.id(), "", 0)
 	}
@@ -155,7 +156,7 @@ func askRestartIn(v View, m drainMember) *tracking.Run {
 }
 
 // requestDrain follows rolling.Restarter.Drain. The caller has seen the last restart, and so is refused the least.
-func (s *drainSearch) requestDrain(v View, member string, o *drainOutcome) (*tracking.Run, error) {
+func (s *drainSearch) requestDrain(v View, member string, o *drainOutcome) (*runstate.Run, error) {
 	if v.Drains(member) {
 		next, err := v.ReserveDrain(member)
 		o.yes = err == nil
@@ -169,7 +170,7 @@ func (s *drainSearch) requestDrain(v View, member string, o *drainOutcome) (*tra
 }
 
 // requestWithdrawal follows rolling.Restarter.withdrawDrain.
-func requestWithdrawal(v View, member string) *tracking.Run {
+func requestWithdrawal(v View, member string) *runstate.Run {
 	if !v.Drains(member) || v.Holder() != "" {
 		return nil
 	}
@@ -179,7 +180,7 @@ func requestWithdrawal(v View, member string) *tracking.Run {
 }
 
 // requestCancel follows Orchestrator.Unstage, for a drain, a rolling restart or a run in progress.
-func requestCancel(v View) *tracking.Run {
+func requestCancel(v View) *runstate.Run {
 	working := v.Run.Status == tracking.Working
 	if situation.CancelsRestart(v.Run.Restart, working, v.Waiting()) {
 		step := v.CancelRestart("")
@@ -195,7 +196,7 @@ func requestCancel(v View) *tracking.Run {
 }
 
 // requestRestart follows rolling.Restarter.Begin, for a restart of the last member.
-func (s *drainSearch) requestRestart(v View, o *drainOutcome) (*tracking.Run, error) {
+func (s *drainSearch) requestRestart(v View, o *drainOutcome) (*runstate.Run, error) {
 	want := tracking.Restart{ID: recordedRestart.id(), Rules: s.rules(), Named: []string{memberName(s.members - 1)}}
 	next, err := v.BeginRestart(want)
 	o.begins = err == nil
@@ -203,7 +204,7 @@ func (s *drainSearch) requestRestart(v View, o *drainOutcome) (*tracking.Run, er
 }
 
 // requestRun follows Orchestrator.launch, for an upgrade or a rollback.
-func (s *drainSearch) requestRun(v View, rollback bool, o *drainOutcome) (*tracking.Run, error) {
+func (s *drainSearch) requestRun(v View, rollback bool, o *drainOutcome) (*runstate.Run, error) {
 	if v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
 		return nil, nil
 	}
@@ -223,15 +224,15 @@ func (s *drainSearch) requestRun(v View, rollback bool, o *drainOutcome) (*track
 		return nil, err
 	}
 
-	r := tracking.Run{
+	r := runstate.Run{
 		ID: "R", Status: tracking.Working, Started: v.Now, From: currentVersion.String(), Rules: s.rules(),
 		Ran: v.Run.Ran, Fleet: v.Run.Fleet, Forgotten: request.Forget, Restart: v.Reservation(),
 	}
 	if rollback {
 		r.Kind = tracking.KindRollback
-		r.Archive = tracking.Archive{Version: previousVersion.String()}
+		r.Archive = runstate.Archive{Version: previousVersion.String()}
 	} else {
-		r.Archive = tracking.Archive{Version: nextVersion.String(), Sums: "sums"}
+		r.Archive = runstate.Archive{Version: nextVersion.String(), Sums: "sums"}
 	}
 
 	o.begins = true

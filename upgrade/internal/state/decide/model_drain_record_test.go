@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -16,7 +17,7 @@ const exitedBoot = "exited"
 
 // A drainRecord is an immutable value of the run. Equal values share one drainRecord.
 type drainRecord struct {
-	run       tracking.Run
+	run       runstate.Run
 	afterExit [modelMax]*drainRecord // caches the results of withoutProcess
 }
 
@@ -24,7 +25,7 @@ type drainRecord struct {
 type drainRecords map[string]*drainRecord
 
 // store returns the record for r.
-func (all drainRecords) store(r tracking.Run) *drainRecord {
+func (all drainRecords) store(r runstate.Run) *drainRecord {
 	r = essentialRun(r)
 	data, err := json.Marshal(r)
 	if err != nil {
@@ -65,8 +66,8 @@ func (all drainRecords) withoutProcess(record *drainRecord, i int) *drainRecord 
 }
 
 // essentialRun returns a copy of r without the details that decide nothing.
-func essentialRun(r tracking.Run) tracking.Run {
-	kept := tracking.Run{
+func essentialRun(r runstate.Run) runstate.Run {
+	kept := runstate.Run{
 		ID: r.ID, Kind: r.Kind, Status: r.Status, Wish: r.Wish, From: r.From, Archive: r.Archive, Ran: r.Ran,
 		Fleet: r.Fleet, Restart: essentialRestart(r.Restart),
 	}

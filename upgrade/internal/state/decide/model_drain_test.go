@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -70,8 +71,8 @@ type drainSearch struct {
 
 // start returns the world after a finished upgrade to currentVersion.
 func (s *drainSearch) start() drainWorld {
-	run := tracking.Run{
-		ID: "earlier", Status: tracking.Finished, Archive: tracking.Archive{Version: currentVersion.String()},
+	run := runstate.Run{
+		ID: "earlier", Status: tracking.Finished, Archive: runstate.Archive{Version: currentVersion.String()},
 		Ran: []string{previousVersion.String(), currentVersion.String()},
 	}
 	if s.fleet() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -26,10 +27,10 @@ func (s *drainSearch) view(c *drainCluster, i int) View {
 	run := &c.record.run
 	v := View{
 		Now: modelNow, Self: memberName(i), Boot: runningBoots[i], Run: *run,
-		Fleet: s.fleet(), MinAvailable: s.minAvailable, Reports: make(map[string]tracking.Report, s.members),
+		Fleet: s.fleet(), MinAvailable: s.minAvailable, Reports: make(map[string]runstate.Report, s.members),
 	}
 	if c.running() {
-		v.Plan = tracking.Plan{Run: run.ID, Rules: run.Rules, Forgotten: run.Forgotten}
+		v.Plan = runstate.Plan{Run: run.ID, Rules: run.Rules, Forgotten: run.Forgotten}
 	}
 
 	for k, m := range c.members[:s.members] {
@@ -72,12 +73,12 @@ func (s *drainSearch) observeLocal(c *drainCluster, i int, v *View) {
 }
 
 // report returns the report of member i.
-func (c *drainCluster) report(i int) tracking.Report {
+func (c *drainCluster) report(i int) runstate.Report {
 	run := &c.record.run
 	boot := runningBoots[i]
 	version := c.members[i].version.String()
 
-	r := tracking.Report{
+	r := runstate.Report{
 		Boot: boot, FeaturesOf: boot, Features: []string{features.Label}, Version: version, Program: version,
 		Holds: run.Archive.Sums, HoldsFor: run.ID,
 	}
@@ -85,13 +86,13 @@ func (c *drainCluster) report(i int) tracking.Report {
 		return r
 	}
 
-	r.Checked = &tracking.Checked{Run: run.ID, Version: run.Archive.Version, Target: run.Archive.Version}
+	r.Checked = &runstate.Checked{Run: run.ID, Version: run.Archive.Version, Target: run.Archive.Version}
 	switch t := c.runTurn(i); {
 	case t == nil:
 	case t.State == tracking.Rejoining && t.NewBoot == boot:
-		r.Rejoin = &tracking.Rejoin{Run: run.ID, Attempt: t.Attempt, Boot: boot, Program: version}
+		r.Rejoin = &runstate.Rejoin{Run: run.ID, Attempt: t.Attempt, Boot: boot, Program: version}
 	case t.State == tracking.Accepted:
-		r.Last = &tracking.LastWord{Run: run.ID, Attempt: t.Attempt, Program: version, Version: version}
+		r.Last = &runstate.LastWord{Run: run.ID, Attempt: t.Attempt, Program: version, Version: version}
 	}
 	return r
 }

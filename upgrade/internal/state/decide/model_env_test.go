@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -21,7 +22,7 @@ func (m *model) restart(w world, i int, d pend, readable bool, e event, emit fun
 	looks := t.State == tracking.Restarting && m.variant != "static leader" && m.variant != "no last look"
 	if looks && (v.Local.LeaseExpired || v.MustTransferLeadership(*t)) {
 		if readable {
-			returned := m.next(nextKey{what: "lapse", run: d.run, who: i}, func(v View) tracking.Run {
+			returned := m.next(nextKey{what: "lapse", run: d.run, who: i}, func(v View) runstate.Run {
 				return v.ReturnPermission(*t).Run
 			})
 			m.then(w, i, pend{do: ActSwap, own: true, fresh: d.fresh, run: returned}, e, emit)
@@ -285,13 +286,13 @@ func (m *model) cancels(w *world, emit func(event, *world)) {
 	switch run.Status {
 	case tracking.Working:
 		e.kind = "operator cancels"
-		written = m.next(nextKey{what: "cancel", run: w.run, who: -1}, func(v View) tracking.Run {
+		written = m.next(nextKey{what: "cancel", run: w.run, who: -1}, func(v View) runstate.Run {
 			v.Run.Wish = tracking.Cancel
 			return v.Run
 		})
 	case tracking.Failed, tracking.Finished:
 		e.kind = "operator unstages"
-		written = m.next(nextKey{what: "unstage", run: w.run, who: -1}, func(v View) tracking.Run {
+		written = m.next(nextKey{what: "unstage", run: w.run, who: -1}, func(v View) runstate.Run {
 			return v.Tombstone("").Run
 		})
 	default:
@@ -319,7 +320,7 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 		}
 
 		v := m.view(&w, i, 0)
-		then, err := v.QueueRollback(tracking.Back{Run: rollbackAfter(r.ID), Rules: m.plan.Rules})
+		then, err := v.QueueRollback(runstate.Back{Run: rollbackAfter(r.ID), Rules: m.plan.Rules})
 
 		next := w
 		e := event{kind: "is asked to go back now", who: i, by: byOthers}
@@ -407,7 +408,7 @@ func (m *model) pauses(w world, emit func(event, *world)) {
 		return
 	}
 
-	written := m.next(nextKey{what: "wish" + string(wish), run: w.run, who: -1}, func(v View) tracking.Run {
+	written := m.next(nextKey{what: "wish" + string(wish), run: w.run, who: -1}, func(v View) runstate.Run {
 		v.Run.Wish = wish
 		v.Run.PausedBy = ""
 		v.Run.PausedAt = time.Time{}
@@ -479,7 +480,7 @@ func operatorReads(w *world, op operator, what string, emit func(event, *world))
 func (m *model) operatorStarts(w *world, k int, emit func(event, *world)) {
 	op := w.ops[k]
 	old := &m.runs.all[w.run]
-	run := tracking.Run{
+	run := runstate.Run{
 		ID:         runName(int(op.id)),
 		Kind:       old.Kind,
 		RetryOf:    old.ID,
@@ -505,7 +506,7 @@ func (m *model) operatorStarts(w *world, k int, emit func(event, *world)) {
 		run.Kind = tracking.KindRollback
 		run.RetryOf = ""
 		run.RollbackOf = old.ID
-		run.Archive = tracking.Archive{Version: v.TargetFromHistory()}
+		run.Archive = runstate.Archive{Version: v.TargetFromHistory()}
 	}
 
 	next := *w

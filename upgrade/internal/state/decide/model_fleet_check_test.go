@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -61,7 +62,7 @@ func (m *fleetModel) setRun(w *fleetWorld, i int, s fleetStep) string {
 }
 
 // judgeSwap judges the write s of member i, which replaces the run old with r.
-func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *tracking.Run, s fleetStep) string {
+func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *runstate.Run, s fleetStep) string {
 	if bad := m.judgeTurns(w, i, old, r); bad != "" {
 		return bad
 	}
@@ -87,7 +88,7 @@ func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *tracking.Run, s fle
 }
 
 // judgeTurns judges the grants and permissions in the write of member i that replaces the run old with r.
-func (m *fleetModel) judgeTurns(w *fleetWorld, i int, old, r *tracking.Run) string {
+func (m *fleetModel) judgeTurns(w *fleetWorld, i int, old, r *runstate.Run) string {
 	awaited := w.awaited()
 	halted := old.Fleet.Halted != "" || w.m[i].rewound
 
@@ -173,7 +174,7 @@ func (m *fleetModel) namedSkipped(line string) (mask uint8) {
 }
 
 // judgeFinish judges the write of the finished run r, whose final message names the members in named as skipped.
-func (m *fleetModel) judgeFinish(w *fleetWorld, r *tracking.Run, named uint8) string {
+func (m *fleetModel) judgeFinish(w *fleetWorld, r *runstate.Run, named uint8) string {
 	if awaited := w.awaited(); awaited >= 0 {
 		return fmt.Sprintf("F3: the run finishes, and the trial of %s has not ended", memberName(awaited))
 	}
@@ -193,7 +194,7 @@ func (m *fleetModel) judgeFinish(w *fleetWorld, r *tracking.Run, named uint8) st
 
 // mayFail reports whether r has a legitimate cause to fail: an operator, a member that is lost or unhealthy after its
 // permission to restart, or too few serving members.
-func (m *fleetModel) mayFail(w *fleetWorld, r *tracking.Run) bool {
+func (m *fleetModel) mayFail(w *fleetWorld, r *runstate.Run) bool {
 	for _, t := range r.Turns {
 		at := w.m[memberIndex(t.Member)].at
 		lost := isPermitted(&t) && (at == frozen || at == crashed)
@@ -205,7 +206,7 @@ func (m *fleetModel) mayFail(w *fleetWorld, r *tracking.Run) bool {
 }
 
 // sparable counts the members that serve, without those that still have a slot, or have let a turn of theirs run out.
-func (m *fleetModel) sparable(w *fleetWorld, r *tracking.Run) (n int) {
+func (m *fleetModel) sparable(w *fleetWorld, r *runstate.Run) (n int) {
 	for i, p := range w.m[:m.n] {
 		name := memberName(i)
 		setAside := slices.Contains(r.Fleet.CatchingUp, name) || slices.Contains(r.Stalled, name)

@@ -1,6 +1,9 @@
 package decide
 
-import "github.com/leaderlast/leaderlast/tracking"
+import (
+	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/tracking"
+)
 
 // miss makes the others notice that member i has missed its heartbeats.
 func (w *fleetWorld) miss(i int) {
@@ -143,12 +146,12 @@ func (m *fleetModel) operates(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 
 	if run.Fleet.Halted != "" {
 		try("an operator resumes", unlimited, func() {
-			m.operatorWrites(&w, "resume", func(r *tracking.Run) { r.Fleet.Halted = "" })
+			m.operatorWrites(&w, "resume", func(r *runstate.Run) { r.Fleet.Halted = "" })
 		})
 	}
 	if run.Status == tracking.Working {
 		try("an operator cancels", &w.budget.cancel, func() {
-			m.operatorWrites(&w, "cancel", func(r *tracking.Run) { r.Wish = tracking.Cancel })
+			m.operatorWrites(&w, "cancel", func(r *runstate.Run) { r.Wish = tracking.Cancel })
 		})
 	}
 
@@ -158,29 +161,29 @@ func (m *fleetModel) operates(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 	}
 	if run.Status == tracking.Failed {
 		try("an operator retries", &w.budget.retry, func() {
-			m.operatorWrites(&w, "retry", func(r *tracking.Run) { *r = m.retryOf(r) })
+			m.operatorWrites(&w, "retry", func(r *runstate.Run) { *r = m.retryOf(r) })
 			w.planned = 0
 		})
 	}
 	if run.Kind != tracking.KindRollback {
 		try("an operator rolls back", &w.budget.back, func() {
-			m.operatorWrites(&w, "back", func(r *tracking.Run) { *r = m.rollbackOf(r) })
+			m.operatorWrites(&w, "back", func(r *runstate.Run) { *r = m.rollbackOf(r) })
 			w.planned = 0
 		})
 	}
 }
 
 // operatorWrites applies change to the run of w. what identifies the change for the cache.
-func (m *fleetModel) operatorWrites(w *fleetWorld, what string, change func(*tracking.Run)) {
-	w.run = m.edit(w, nextKey{what: what, who: -1}, func(v View) tracking.Run {
+func (m *fleetModel) operatorWrites(w *fleetWorld, what string, change func(*runstate.Run)) {
+	w.run = m.edit(w, nextKey{what: what, who: -1}, func(v View) runstate.Run {
 		change(&v.Run)
 		return v.Run
 	})
 }
 
 // retryOf returns a run that retries old.
-func (m *fleetModel) retryOf(old *tracking.Run) tracking.Run {
-	return tracking.Run{
+func (m *fleetModel) retryOf(old *runstate.Run) runstate.Run {
+	return runstate.Run{
 		ID:      runName(runNumber(old.ID) + 1),
 		Kind:    old.Kind,
 		RetryOf: old.ID,
@@ -195,13 +198,13 @@ func (m *fleetModel) retryOf(old *tracking.Run) tracking.Run {
 }
 
 // rollbackOf returns a run that rolls old back.
-func (m *fleetModel) rollbackOf(old *tracking.Run) tracking.Run {
-	return tracking.Run{
+func (m *fleetModel) rollbackOf(old *runstate.Run) runstate.Run {
+	return runstate.Run{
 		ID:         runName(firstBack),
 		Kind:       tracking.KindRollback,
 		RollbackOf: old.ID,
 		From:       old.Archive.Version,
-		Archive:    tracking.Archive{Version: modelDigest[oldBinary]},
+		Archive:    runstate.Archive{Version: modelDigest[oldBinary]},
 		Ran:        old.Ran,
 		Fleet:      old.Fleet,
 		Status:     tracking.Working,

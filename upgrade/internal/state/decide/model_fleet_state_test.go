@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -141,7 +142,7 @@ func newFleetModel(c fleetConfig) *fleetModel {
 
 // start is an upgrade that has just begun or, if there are late members, has finished. m0 leads.
 func (m *fleetModel) start() fleetWorld {
-	r := tracking.Run{
+	r := runstate.Run{
 		ID:      "R0",
 		Kind:    "upgrade",
 		Status:  tracking.Working,
@@ -149,13 +150,13 @@ func (m *fleetModel) start() fleetWorld {
 		Boot:    bootName(0, 0),
 		Started: modelNow,
 		Rules:   m.rules,
-		Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newBinary]},
+		Archive: runstate.Archive{Sums: "sums", Version: modelDigest[newBinary]},
 		Ran:     []string{modelDigest[oldBinary]},
 	}
 	if m.late > 0 {
 		r.Status = tracking.Finished
 		r.Ran = append(r.Ran, r.Archive.Version)
-		r.Fleet = tracking.FleetState{Target: r.Archive, SetBy: r.ID, Past: r.Ran[:1]}
+		r.Fleet = runstate.FleetState{Target: r.Archive, SetBy: r.ID, Past: r.Ran[:1]}
 	}
 
 	w := fleetWorld{run: m.intern(r), budget: m.budget}
@@ -175,10 +176,10 @@ func (m *fleetModel) start() fleetWorld {
 	return w
 }
 
-func (m *fleetModel) run(w *fleetWorld) *tracking.Run { return &m.runs.all[w.run] }
+func (m *fleetModel) run(w *fleetWorld) *runstate.Run { return &m.runs.all[w.run] }
 
 // intern returns the ID of r, reduced to the fields that canonRun keeps and those that fleets need.
-func (m *fleetModel) intern(r tracking.Run) uint32 {
+func (m *fleetModel) intern(r runstate.Run) uint32 {
 	c := canonRun(r)
 
 	// It only matters whether any turn was granted.
@@ -220,7 +221,7 @@ func canonWaiting(w *tracking.Waiting) *tracking.Waiting {
 }
 
 // edit returns the run of w after change, which depends on nothing but that run and k.
-func (m *fleetModel) edit(w *fleetWorld, k nextKey, change func(View) tracking.Run) uint32 {
+func (m *fleetModel) edit(w *fleetWorld, k nextKey, change func(View) runstate.Run) uint32 {
 	k.run = w.run
 	if id, known := m.edits[k]; known {
 		return id
@@ -269,12 +270,12 @@ func (m *fleetModel) view(l fleetLook) View {
 	r := m.runs.all[l.run]
 	p := l.own
 	v := View{
-		Now: modelNow, Self: memberName(l.who), Boot: bootName(l.who, 0), Run: r, Reports: map[string]tracking.Report{},
+		Now: modelNow, Self: memberName(l.who), Boot: bootName(l.who, 0), Run: r, Reports: map[string]runstate.Report{},
 		Fleet: true, MinAvailable: m.min, Rewound: p.rewound,
 	}
 
 	if l.planned != 0 {
-		v.Plan = tracking.Plan{Run: r.ID, Rules: m.rules}
+		v.Plan = runstate.Plan{Run: r.ID, Rules: m.rules}
 	}
 
 	waits := map[string]time.Duration{"": l.waited}
@@ -313,7 +314,7 @@ func (m *fleetModel) view(l fleetLook) View {
 		LocalTrial:    LocalTrial{OnTrial: p.trial},
 		LocalTransfer: LocalTransfer{TransferUnsupported: p.fixed},
 		LocalTimers:   LocalTimers{WaitedFor: waits, InStateFor: stands, HealthyFor: stands, RequestedFor: stands},
-		LocalFleet:    LocalFleet{Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.rolledBackIn == 0},
+		LocalFleet:    LocalFleet{Presence: runstate.Presence{Unready: p.unready}, CanCatchUp: p.rolledBackIn == 0},
 	}
 
 	m.local(&v, l)
@@ -351,7 +352,7 @@ func (m *fleetModel) local(v *View, l fleetLook) {
 	if p.trial && v.LostTurn() {
 		own.Trial = &Trial{Passed: !p.unready && l.waited >= m.rules.MinHealthy}
 		if n := runNumber(r.ID); int(p.checked) == n+1 {
-			own.Trial.Checked = &tracking.Checked{Run: r.ID, Target: modelDigest[targetOf(n)]}
+			own.Trial.Checked = &runstate.Checked{Run: r.ID, Target: modelDigest[targetOf(n)]}
 		}
 	}
 }

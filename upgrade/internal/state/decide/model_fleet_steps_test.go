@@ -3,6 +3,7 @@ package decide
 import (
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -184,7 +185,7 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 		m.writeReport(&w, i, &s.news)
 	case ActPrepare:
 		p.prepared = true
-		w.run = m.edit(&w, nextKey{what: "prepared", who: i}, func(v View) tracking.Run {
+		w.run = m.edit(&w, nextKey{what: "prepared", who: i}, func(v View) runstate.Run {
 			return v.TurnStep(v.Self, tracking.Prepared, "prepared", nil).Run
 		})
 	case ActRequestRestart:
@@ -250,7 +251,7 @@ func (m *fleetModel) ask(w *fleetWorld, i int) {
 	p.drained = true
 	p.nonce = nonce
 	p.stale = false
-	w.run = m.edit(w, nextKey{what: "ask", who: i, nonce: nonce}, func(v View) tracking.Run {
+	w.run = m.edit(w, nextKey{what: "ask", who: i, nonce: nonce}, func(v View) runstate.Run {
 		return withNewRequest(&v, nonce)
 	})
 }
@@ -299,7 +300,7 @@ func (m *fleetModel) boot(w fleetWorld, i int) fleetWorld {
 	p.seen = true
 	p.byTurn = false
 
-	w.run = m.edit(&w, nextKey{what: "boot", who: i}, func(v View) tracking.Run { return olderRun(v.Run, i) })
+	w.run = m.edit(&w, nextKey{what: "boot", who: i}, func(v View) runstate.Run { return olderRun(v.Run, i) })
 	if r := m.reports.all[p.report]; r.written {
 		r.boot++
 		if r.rejoin.id > 0 {

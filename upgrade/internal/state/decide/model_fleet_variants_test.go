@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -81,13 +82,13 @@ func TestFleetModelVariants(t *testing.T) {
 		{
 			name:   "no target is set",
 			breaks: "F8",
-			next:   writes(func(r *tracking.Run) { r.Fleet.Target = tracking.Archive{} }),
+			next:   writes(func(r *runstate.Run) { r.Fleet.Target = runstate.Archive{} }),
 			config: fleetConfig{members: 2, min: 1},
 		},
 		{
 			name:   "nobody is named",
 			breaks: "F8",
-			next:   writes(func(r *tracking.Run) { r.FinalState = "" }),
+			next:   writes(func(r *runstate.Run) { r.FinalState = "" }),
 			config: fleetConfig{members: 3, budget: fleetBudgets{freeze: 1}},
 		},
 		{
@@ -105,7 +106,7 @@ func TestFleetModelVariants(t *testing.T) {
 		{
 			name:   "a swap forgets a commit",
 			breaks: "F11",
-			next:   writes(func(r *tracking.Run) { r.Fleet.Oldest = "" }),
+			next:   writes(func(r *runstate.Run) { r.Fleet.Oldest = "" }),
 			config: fleetConfig{members: 2, min: 1, budget: fleetBudgets{commit: 1, join: 1}},
 		},
 		{
@@ -140,7 +141,7 @@ func sees(change func(*View)) func(View) Step {
 }
 
 // writes returns a variant of Next that applies change to each run that it writes.
-func writes(change func(*tracking.Run)) func(View) Step {
+func writes(change func(*runstate.Run)) func(View) Step {
 	return func(v View) Step {
 		s := Next(v)
 		change(&s.Run)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -47,8 +48,8 @@ type restartWorld struct {
 }
 
 // lastRun has the fields that a restart must leave alone.
-func lastRun() tracking.Run {
-	return tracking.Run{
+func lastRun() runstate.Run {
+	return runstate.Run{
 		ID:       "R",
 		Ran:      []string{"1", "2"},
 		Rejected: []string{"3"},
@@ -57,7 +58,7 @@ func lastRun() tracking.Run {
 		Boot:     "earlier",
 		Lines:    9,
 		Waiting:  &tracking.Waiting{Reason: "kept"},
-		Fleet:    tracking.FleetState{SetBy: "R", Requested: 2},
+		Fleet:    runstate.FleetState{SetBy: "R", Requested: 2},
 	}
 }
 
@@ -70,7 +71,7 @@ func (c restartSearch) view(w restartWorld, on *tracking.Restart, i int) View {
 		Run:          lastRun(),
 		Fleet:        c.fleet,
 		MinAvailable: c.members - 1,
-		Reports:      map[string]tracking.Report{},
+		Reports:      map[string]runstate.Report{},
 	}
 	v.Run.Restart = on
 	v.Local.TransferUnsupported = c.fixed
@@ -85,7 +86,7 @@ func (c restartSearch) view(w restartWorld, on *tracking.Restart, i int) View {
 			Healthy: !other.down,
 			Leader:  k == w.leader,
 		})
-		v.Reports[id] = tracking.Report{Boot: boot, FeaturesOf: boot, Features: []string{features.Label}}
+		v.Reports[id] = runstate.Report{Boot: boot, FeaturesOf: boot, Features: []string{features.Label}}
 	}
 
 	if c.bad && p.stopped {
@@ -165,7 +166,7 @@ func (c restartSearch) mayStop(w restartWorld, i int, on *tracking.Restart) bool
 }
 
 // judgeWrite returns which of R2 to R6 is broken if run is written while the restart was is on record, or "".
-func (c restartSearch) judgeWrite(w restartWorld, was *tracking.Restart, run tracking.Run) string {
+func (c restartSearch) judgeWrite(w restartWorld, was *tracking.Restart, run runstate.Run) string {
 	is := run.Restart
 	run.Restart = nil
 	if !reflect.DeepEqual(run, lastRun()) || reflect.DeepEqual(was, is) {
@@ -364,7 +365,7 @@ func TestModelRestartNotices(t *testing.T) {
 
 // restartBeside requests a restart while r is on record. That must be refused if r may still restart a member, and
 // otherwise leave r as it is.
-func restartBeside(r *tracking.Run) (broken string) {
+func restartBeside(r *runstate.Run) (broken string) {
 	v := View{Run: *r, Members: []cluster.Member{{ID: "m1"}}}
 	next, err := v.BeginRestart(tracking.Restart{Rules: tracking.Rules{AllowOutage: true}})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -67,7 +68,7 @@ func decodeWatch(a, b uint8) watchState {
 	}
 }
 
-// A standingState is a tracking.Standing.
+// A standingState is a runstate.Standing.
 type standingState struct {
 	stalled, leaderFailed bool
 	run, leaderCrashes    uint8
@@ -84,11 +85,11 @@ func (p *peer) standing() standingState {
 }
 
 // of returns the standing as the process boot reports it.
-func (s standingState) of(boot string) tracking.Standing {
+func (s standingState) of(boot string) runstate.Standing {
 	if s == (standingState{}) {
-		return tracking.Standing{}
+		return runstate.Standing{}
 	}
-	standing := tracking.Standing{Boot: boot, Stalled: s.stalled, LeaderCrashes: int(s.leaderCrashes)}
+	standing := runstate.Standing{Boot: boot, Stalled: s.stalled, LeaderCrashes: int(s.leaderCrashes)}
 	if s.leaderFailed {
 		standing.LeaderFailure = "fails every request"
 	}

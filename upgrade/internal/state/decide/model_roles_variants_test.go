@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -103,7 +104,7 @@ func (m *model) brokenInRoles(v View) Step {
 		}
 	case "no automatic rollback":
 		s := Next(v)
-		s.Run.Back = tracking.Back{}
+		s.Run.Back = runstate.Back{}
 		return s
 	}
 	return m.brokenInWait(v)
@@ -115,7 +116,7 @@ func (m *model) brokenInWait(v View) Step {
 	v.Reports = maps.Clone(v.Reports)
 	v.Members = slices.Clone(v.Members)
 
-	others := func(edit func(*tracking.Report)) {
+	others := func(edit func(*runstate.Report)) {
 		for id, r := range v.Reports {
 			if id != v.Self {
 				edit(&r)
@@ -130,7 +131,7 @@ func (m *model) brokenInWait(v View) Step {
 		v.Local.Snapshots = false
 
 	case "ignores Persist":
-		others(func(r *tracking.Report) {
+		others(func(r *runstate.Report) {
 			r.Snapshot = strings.Replace(r.Snapshot, string(SnapshotFailed), string(SnapshotSlow), 1)
 		})
 
@@ -169,12 +170,12 @@ func (m *model) brokenInWait(v View) Step {
 
 	case "transfers in an alarm":
 		if own != nil {
-			others(func(r *tracking.Report) { r.Analysis = nil })
+			others(func(r *runstate.Report) { r.Analysis = nil })
 		}
 
 	case "usual order":
 		if v.Run.Kind == tracking.KindRollback {
-			others(func(r *tracking.Report) { r.Standing.Run = "" })
+			others(func(r *runstate.Report) { r.Standing.Run = "" })
 		}
 	}
 

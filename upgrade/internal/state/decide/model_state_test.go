@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -159,10 +160,10 @@ func (t *table[T]) id(v T) uint32 {
 // A runTable interns runs. They are not comparable, so it tells them apart by how they print.
 type runTable struct {
 	printed table[string]
-	all     []tracking.Run
+	all     []runstate.Run
 }
 
-func (t *runTable) id(r tracking.Run) uint32 {
+func (t *runTable) id(r runstate.Run) uint32 {
 	// Within a struct, a pointer prints as its address.
 	flat := r
 	flat.Waiting = nil
@@ -186,7 +187,7 @@ func canonTime(t time.Time) time.Time {
 }
 
 // canonRun drops what decides nothing: transcript, texts, counters, times.
-func canonRun(r tracking.Run) tracking.Run {
+func canonRun(r runstate.Run) runstate.Run {
 	r.Waiting = canonRunWait(r.Waiting)
 
 	turns := r.Turns
@@ -212,7 +213,7 @@ func canonRun(r tracking.Run) tracking.Run {
 	r.CancelledBy = ""
 	r.Phase = ""
 	r.FailedMember = ""
-	r.Archive = tracking.Archive{Sums: r.Archive.Sums, Version: r.Archive.Version} // a rollback has no sums
+	r.Archive = runstate.Archive{Sums: r.Archive.Sums, Version: r.Archive.Version} // a rollback has no sums
 	r.Back.By = ""
 	r.Back.Plan = ""
 
@@ -286,7 +287,7 @@ func older(boot string, i int) string {
 }
 
 // olderRun is like older, for every process that r names.
-func olderRun(r tracking.Run, i int) tracking.Run {
+func olderRun(r runstate.Run, i int) runstate.Run {
 	r.Boot = older(r.Boot, i)
 	turns := r.Turns
 	r.Turns = nil
@@ -352,9 +353,9 @@ type rejoinState struct {
 var modelDigest = []string{"old", "new", "half", "stray"}
 
 // report makes the report that the shipped code reads.
-func (s reportState) report(i int) tracking.Report {
+func (s reportState) report(i int) runstate.Report {
 	name := memberName(i)
-	r := tracking.Report{
+	r := runstate.Report{
 		Member:  name,
 		Addr:    "http://" + name,
 		Boot:    bootName(i, s.boot),
@@ -377,7 +378,7 @@ func (s reportState) report(i int) tracking.Report {
 	}
 	if s.checked > 0 {
 		target := modelDigest[targetOf(s.checked-1)]
-		r.Checked = &tracking.Checked{Run: runName(s.checked - 1), Target: target, Version: target}
+		r.Checked = &runstate.Checked{Run: runName(s.checked - 1), Target: target, Version: target}
 	}
 
 	if s.rejoin.id > 0 {
@@ -386,7 +387,7 @@ func (s reportState) report(i int) tracking.Report {
 	}
 
 	if s.last[0] > 0 {
-		r.Last = &tracking.LastWord{
+		r.Last = &runstate.LastWord{
 			Run: runName(s.last[0] - 1), Attempt: s.last[1], State: tracking.Done,
 			Version: "new", Program: modelDigest[s.ended],
 		}
@@ -399,8 +400,8 @@ func (s reportState) report(i int) tracking.Report {
 }
 
 // evidence returns the health report of a new process.
-func evidence(run string, attempt int, boot string, bin uint8, unhealthy bool) *tracking.Rejoin {
-	e := &tracking.Rejoin{Run: run, Attempt: attempt, Boot: boot, Program: modelDigest[bin]}
+func evidence(run string, attempt int, boot string, bin uint8, unhealthy bool) *runstate.Rejoin {
+	e := &runstate.Rejoin{Run: run, Attempt: attempt, Boot: boot, Program: modelDigest[bin]}
 	if unhealthy {
 		e.Trouble = "is not ready"
 	}

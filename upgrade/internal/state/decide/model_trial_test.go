@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -26,7 +27,7 @@ func (m *model) trialView(w *world, i int, c choice, v View) *Trial {
 	}
 	t := &Trial{Passed: c&minHealthyOver > 0 && !p.unhealthy}
 	if run := runNumber(v.Run.ID); int(p.checked) == run+1 {
-		t.Checked = &tracking.Checked{Run: v.Run.ID, Target: modelDigest[targetOf(run)]}
+		t.Checked = &runstate.Checked{Run: v.Run.ID, Target: modelDigest[targetOf(run)]}
 	}
 	return t
 }

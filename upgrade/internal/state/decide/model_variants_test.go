@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -112,7 +113,7 @@ func (m *model) broken(v View) Step {
 	case "no quiescence":
 		v.Reports = maps.Clone(v.Reports)
 		for id, r := range v.Reports {
-			r.Checked = &tracking.Checked{Run: v.Run.ID, Target: "new"}
+			r.Checked = &runstate.Checked{Run: v.Run.ID, Target: "new"}
 			v.Reports[id] = r
 		}
 
@@ -184,7 +185,7 @@ func (m *model) acknowledged(v View, coordinates bool) Step {
 	v.Reports = maps.Clone(v.Reports)
 	for _, id := range strings.Fields(v.Run.Kind)[1:] {
 		r := v.Reports[id]
-		r.Last = &tracking.LastWord{Run: v.Run.ID, Attempt: 1, State: tracking.Done, Program: r.Program}
+		r.Last = &runstate.LastWord{Run: v.Run.ID, Attempt: 1, State: tracking.Done, Program: r.Program}
 		v.Reports[id] = r
 	}
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -34,7 +35,7 @@ type modelConfig struct {
 type model struct {
 	modelConfig
 	n       int
-	plan    tracking.Plan
+	plan    runstate.Plan
 	runs    runTable
 	pends   table[pend]
 	reports table[reportState]
@@ -60,7 +61,7 @@ func newModel(c modelConfig) *model {
 		}
 	}
 
-	m.plan = tracking.Plan{Rules: tracking.Rules{
+	m.plan = runstate.Plan{Rules: tracking.Rules{
 		MaxUnavailable: 1,
 		MemberTimeout:  time.Hour,
 		RestartLease:   30 * time.Second,
@@ -81,13 +82,13 @@ func newModel(c modelConfig) *model {
 // start is a run that just began: m0 leads, and served the request.
 func (m *model) start() world {
 	w := world{budget: m.budget}
-	w.run = m.runs.id(canonRun(tracking.Run{
+	w.run = m.runs.id(canonRun(runstate.Run{
 		ID:      "R0",
 		Kind:    "upgrade",
 		Status:  tracking.Working,
 		Leader:  "m0",
 		Boot:    bootName(0, 0),
-		Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newBinary]},
+		Archive: runstate.Archive{Sums: "sums", Version: modelDigest[newBinary]},
 		Ran:     []string{modelDigest[oldBinary]},
 		Started: modelNow,
 		Rules:   m.plan.Rules,
@@ -216,7 +217,7 @@ func (m *model) view(w *world, i int, c choice) View {
 		Self:    memberName(i),
 		Boot:    bootName(i, 0),
 		Run:     m.runs.all[w.run],
-		Reports: map[string]tracking.Report{},
+		Reports: map[string]runstate.Report{},
 	}
 
 	if m.planned(w) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -74,7 +75,7 @@ func trialReportOf(v *View) trialReport {
 	}
 }
 
-func (t trialReport) addTo(r *tracking.Report) {
+func (t trialReport) addTo(r *runstate.Report) {
 	r.Snapshot = t.snapshot
 	r.SnapshotOf = t.snapshotOf
 	r.LostLeadership = t.lostLeadership
@@ -130,7 +131,7 @@ func (m *model) reactsToRun(w world, i int, emit func(event, *world)) bool {
 
 	p := &w.m[i]
 	v := View{Self: memberName(i), Run: m.runs.all[w.run]}
-	v.Reports = map[string]tracking.Report{v.Self: m.reports.all[p.report].report(i)}
+	v.Reports = map[string]runstate.Report{v.Self: m.reports.all[p.report].report(i)}
 
 	turn := v.Run.Turn(v.Self)
 	upgrading := m.runOf(&w) == 0 && v.Run.Wish != tracking.Cancel
@@ -226,7 +227,7 @@ func (m *model) crashInApply(w *world, i int) {
 }
 
 // held reports whether an alarm has paused the run.
-func held(r *tracking.Run) bool { return (&View{Run: *r}).pausedForAlarm() }
+func held(r *runstate.Run) bool { return (&View{Run: *r}).pausedForAlarm() }
 
 // judgeWait judges the decision d of member i by invariants 27, 28, 30 and 31.
 func (m *model) judgeWait(w *world, i int, d decision) string {
@@ -268,7 +269,7 @@ func (m *model) judgeWait(w *world, i int, d decision) string {
 }
 
 // choosesForSnapshot reports whether pending is a write of run that newly asks member for the snapshot.
-func (m *model) choosesForSnapshot(run *tracking.Run, pending *pend, member string) bool {
+func (m *model) choosesForSnapshot(run *runstate.Run, pending *pend, member string) bool {
 	if !m.snapshots || pending.do != ActSwap {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -47,7 +48,7 @@ func isPermitted(t *tracking.Turn) bool {
 }
 
 // judgeWaves judges the swap of old for r by member i, and keeps the tally.
-func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) string {
+func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *runstate.Run) string {
 	if old.Status != tracking.Working {
 		return ""
 	}
@@ -103,7 +104,7 @@ func (m *fleetModel) first(all ...string) string {
 }
 
 // count notes in the tally how the turn of member k ends with the swap for r, if it does.
-func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking.Run) {
+func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *runstate.Run) {
 	tally := &w.tally
 	if !isOpen(was) || hasBit(tally.failed, k) {
 		return
@@ -117,7 +118,7 @@ func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking
 	}
 
 	failed := is != nil && is.State == tracking.TurnFailed
-	tolerated := slices.ContainsFunc(r.Wave.Failed, func(f tracking.Failure) bool { return f.Member == memberName(k) })
+	tolerated := slices.ContainsFunc(r.Wave.Failed, func(f runstate.Failure) bool { return f.Member == memberName(k) })
 	if !failed && !tolerated {
 		return
 	}
@@ -141,7 +142,7 @@ func (c *waveConfig) size(number uint8) uint8 {
 }
 
 // judgeWave judges how many members are granted their turns.
-func (m *fleetModel) judgeWave(w *fleetWorld, r *tracking.Run, granted []int) string {
+func (m *fleetModel) judgeWave(w *fleetWorld, r *runstate.Run, granted []int) string {
 	tally := &w.tally
 	open := uint8(0)
 	for _, t := range r.Turns {
@@ -180,7 +181,7 @@ func (m *fleetModel) judgeWave(w *fleetWorld, r *tracking.Run, granted []int) st
 }
 
 // judgeConcurrency checks which members are granted turns together.
-func (m *fleetModel) judgeConcurrency(w *fleetWorld, r *tracking.Run, granted []int) string {
+func (m *fleetModel) judgeConcurrency(w *fleetWorld, r *runstate.Run, granted []int) string {
 	several := len(r.Turns) > 1
 	grantsLeader := slices.Contains(granted, int(w.leader))
 	target := targetOf(runNumber(r.ID))
@@ -210,7 +211,7 @@ func (m *fleetModel) judgeConcurrency(w *fleetWorld, r *tracking.Run, granted []
 }
 
 // takesPart reports whether the run r must not skip member k. A cluster skips none of its members.
-func (m *fleetModel) takesPart(w *fleetWorld, r *tracking.Run, k int) bool {
+func (m *fleetModel) takesPart(w *fleetWorld, r *runstate.Run, k int) bool {
 	p := &w.m[k]
 	if !p.in {
 		return false
@@ -227,7 +228,7 @@ func (m *fleetModel) holdsQuorum(w *fleetWorld, k int) bool {
 }
 
 // judgeDown judges how many would be out of service after a grant, or after a permission.
-func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant bool) string {
+func (m *fleetModel) judgeDown(w *fleetWorld, r *runstate.Run, grant bool) string {
 	down := 0
 	serving := 0
 	for k, p := range w.m[:m.n] {
@@ -261,7 +262,7 @@ func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant bool) strin
 }
 
 // judgeZones checks the zones at a grant or a permission.
-func (m *fleetModel) judgeZones(w *fleetWorld, r *tracking.Run) string {
+func (m *fleetModel) judgeZones(w *fleetWorld, r *runstate.Run) string {
 	if !m.waves.rollout.ByZone {
 		return ""
 	}
@@ -294,7 +295,7 @@ func (m *fleetModel) judgeWavesLeave(w *fleetWorld, i int) string {
 }
 
 // judgeWavesEnd judges the write of r, which ends the working run old.
-func (m *fleetModel) judgeWavesEnd(w *fleetWorld, old, r *tracking.Run) string {
+func (m *fleetModel) judgeWavesEnd(w *fleetWorld, old, r *runstate.Run) string {
 	mustAwaitTurns := r.Status == tracking.Failed && old.Wish != tracking.Cancel
 
 	for k, p := range w.m[:m.n] {

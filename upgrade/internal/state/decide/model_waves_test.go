@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -106,29 +107,29 @@ func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEve
 func (m *fleetModel) operatesInWaves(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 	run := m.run(&w)
 	try := eventEmitter(&w, -1, emit)
-	setWish := func(what string, wish tracking.Wish, back tracking.Back) {
-		m.operatorWrites(&w, what, func(r *tracking.Run) {
+	setWish := func(what string, wish tracking.Wish, back runstate.Back) {
+		m.operatorWrites(&w, what, func(r *runstate.Run) {
 			r.Wish = wish
 			r.Back = back
 		})
 	}
 
 	if run.Status == tracking.Working && run.Wish == tracking.Pause {
-		try("an operator resumes", unlimited, func() { setWish("go", tracking.Go, tracking.Back{}) })
+		try("an operator resumes", unlimited, func() { setWish("go", tracking.Go, runstate.Back{}) })
 	}
 
 	// The other requests are of interest only while several turns are in flight.
 	if run.Wish != tracking.Go || len(run.Turns) <= 1 {
 		return
 	}
-	try("an operator pauses", &w.budget.pause, func() { setWish("pause", tracking.Pause, tracking.Back{}) })
+	try("an operator pauses", &w.budget.pause, func() { setWish("pause", tracking.Pause, runstate.Back{}) })
 	try("an operator rolls back now", &w.budget.now, func() {
-		back := tracking.Back{Of: run.ID, Run: runName(firstBack), To: modelDigest[oldBinary], Rules: m.rules}
+		back := runstate.Back{Of: run.ID, Run: runName(firstBack), To: modelDigest[oldBinary], Rules: m.rules}
 		setWish("now", tracking.Cancel, back)
 	})
 }
 
-func withoutWaits(r tracking.Run) tracking.Run {
+func withoutWaits(r runstate.Run) runstate.Run {
 	r.Waiting = nil
 	r.Turns = slices.Clone(r.Turns)
 	for i := range r.Turns {
@@ -138,9 +139,9 @@ func withoutWaits(r tracking.Run) tracking.Run {
 }
 
 // canonWaves drops from r what decides nothing in waves. Equal waits become one pointer, and so print alike.
-func (m *fleetModel) canonWaves(r *tracking.Run) {
+func (m *fleetModel) canonWaves(r *runstate.Run) {
 	if r.Status != tracking.Working {
-		r.Wave = tracking.Wave{}
+		r.Wave = runstate.Wave{}
 	}
 
 	r.Wave.Failed = slices.Clone(r.Wave.Failed)

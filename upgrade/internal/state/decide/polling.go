@@ -3,6 +3,7 @@ package decide
 import (
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -87,7 +88,7 @@ func (v *View) PollsRestart() bool {
 }
 
 // UnderWay reports whether r is staging, staged or in progress. Only then do members keep their reports up to date.
-func UnderWay(r *tracking.Run) bool {
+func UnderWay(r *runstate.Run) bool {
 	return r.Status == tracking.Staging || r.Status == tracking.Staged || r.Status == tracking.Working
 }
 

@@ -4,8 +4,9 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // A release counts as rejected from its rollback until a run installs it successfully. Run.Rejected lists the releases
@@ -76,7 +77,7 @@ func (v *View) ownTargetWasAbandoned() bool {
 
 // clearRejection removes every mark in r that version was rolled back or that its migration was retracted, once the
 // version has been installed successfully or committed.
-func clearRejection(r *tracking.Run, version string) {
+func clearRejection(r *runstate.Run, version string) {
 	r.Rejected = slices.DeleteFunc(slices.Clone(r.Rejected), func(other string) bool { return other == version })
 	r.Fleet.Retracted = withoutRetraction(r.Fleet.Retracted, version)
 	if r.Fleet.Undone == version {
@@ -86,14 +87,14 @@ func clearRejection(r *tracking.Run, version string) {
 
 // rolledBackLocally reports whether a member of a fleet has rolled version back without a run.
 func (v *View) rolledBackLocally(version string) bool {
-	return v.anyPeer(func(peer api.PeerReport) bool { return slices.Contains(peer.Failed, version) })
+	return v.anyPeer(func(peer peerapi.Report) bool { return slices.Contains(peer.Failed, version) })
 }
 
-// anyPeer reports whether ok is true for the self-description (api.PeerReport) of any fleet member. Fleet members store
+// anyPeer reports whether ok is true for the self-description (peerapi.Report) of any fleet member. Fleet members store
 // it as JSON in the record, because they need not reach each other.
-func (v *View) anyPeer(ok func(api.PeerReport) bool) bool {
+func (v *View) anyPeer(ok func(peerapi.Report) bool) bool {
 	for _, report := range v.Reports {
-		var peer api.PeerReport
+		var peer peerapi.Report
 		if err := json.Unmarshal([]byte(report.Presence.Peer), &peer); err != nil {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -89,7 +90,7 @@ func (v *View) Restarting() error {
 }
 
 // BeginRestart returns the run with restart in progress, or a refusal if the record or the membership rule it out.
-func (v View) BeginRestart(restart tracking.Restart) (*tracking.Run, error) {
+func (v View) BeginRestart(restart tracking.Restart) (*runstate.Run, error) {
 	if err := v.checkRestartOptions(&restart); err != nil {
 		return nil, err
 	}
@@ -282,7 +283,7 @@ func (v View) CancelRestart(by string) Step {
 
 // OverruleBusyInRestart returns the run with a rolling restart that no longer waits for busy members. It returns nil
 // unless the restart is waiting for one.
-func (v *View) OverruleBusyInRestart() *tracking.Run {
+func (v *View) OverruleBusyInRestart() *runstate.Run {
 	restart := v.Run.Restart
 	if !restart.InProgress() || restart.Turn == nil {
 		return nil
@@ -402,14 +403,14 @@ type Cut struct {
 
 // NoteRestartCut returns the run with a note about work that the rolling restart id has aborted, or nil if the record
 // no longer has that restart.
-func (v *View) NoteRestartCut(id string, cut Cut) *tracking.Run {
+func (v *View) NoteRestartCut(id string, cut Cut) *runstate.Run {
 	if v.Run.Restart == nil || v.Run.Restart.ID != id {
 		return nil
 	}
 
 	step := v.editRestart(func(r *tracking.Restart) {
 		// Run.Add maintains the list of aborted work, so a scratch run does that for the restart.
-		scratch := tracking.Run{ID: id, Cut: r.Cut}
+		scratch := runstate.Run{ID: id, Cut: r.Cut}
 		scratch.Add(v.Now, v.Self, LineCut, cut.Text)
 		if cut.Jobs {
 			scratch.MarkCutJobs()

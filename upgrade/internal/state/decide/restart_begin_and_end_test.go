@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -17,7 +18,7 @@ import (
 // A rolling restart reaches every member, the leader last, although the record lists only some of them at a time.
 func TestRestartOfLargeFleet(t *testing.T) {
 	const members = 450
-	v := View{Self: "m0007", Fleet: true, Reports: map[string]tracking.Report{}}
+	v := View{Self: "m0007", Fleet: true, Reports: map[string]runstate.Report{}}
 	for i := range members {
 		id := fmt.Sprintf("m%04d", i)
 		v.Members = append(v.Members, cluster.Member{
@@ -26,7 +27,7 @@ func TestRestartOfLargeFleet(t *testing.T) {
 			Healthy: true,
 			Leader:  id == v.Self,
 		})
-		v.Reports[id] = tracking.Report{Boot: "b", FeaturesOf: "b", Features: []string{features.Label}}
+		v.Reports[id] = runstate.Report{Boot: "b", FeaturesOf: "b", Features: []string{features.Label}}
 	}
 
 	rules := tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}
@@ -87,7 +88,7 @@ func TestRestartBesideOlderBinary(t *testing.T) {
 		v.Run.Boot = v.Boot
 		v.Plan.Run = v.Run.ID
 		for id := range v.Reports {
-			v.report(id, func(r *tracking.Report) { r.Checked = &tracking.Checked{Run: v.Run.ID, Target: "new"} })
+			v.report(id, func(r *runstate.Report) { r.Checked = &runstate.Checked{Run: v.Run.ID, Target: "new"} })
 		}
 
 		v.Run = Next(v).Run
@@ -111,7 +112,7 @@ func TestRestartRefusedInFleet(t *testing.T) {
 		reasons.OnTrial:      func(v *View) { v.Run.Fleet.CatchingUp = []string{v.Self} },
 		reasons.QuorumAtRisk: func(v *View) { v.Members[1].Healthy = false },
 		reasons.MemberUnhealthy: func(v *View) {
-			v.Reports[v.Self] = tracking.Report{Presence: tracking.Presence{Duplicate: true}}
+			v.Reports[v.Self] = runstate.Report{Presence: runstate.Presence{Duplicate: true}}
 		},
 	} {
 		v := restartSearch{members: 3, fleet: true}.view(restartWorld{}, nil, 0)

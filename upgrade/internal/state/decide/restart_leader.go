@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
@@ -114,8 +115,8 @@ func finishTurn(r *tracking.Restart) {
 // since the restart may fix it.
 func (v View) viewForRestartGates(member string) *View {
 	restart := v.Run.Restart
-	v.Run = tracking.Run{Rules: restart.Rules, Fleet: v.Run.Fleet, Restart: restart}
-	v.Plan = tracking.Plan{Rules: restart.Rules}
+	v.Run = runstate.Run{Rules: restart.Rules, Fleet: v.Run.Fleet, Restart: restart}
+	v.Plan = runstate.Plan{Rules: restart.Rules}
 	if v.Fleet {
 		return &v
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -15,7 +16,7 @@ import (
 type LocalRestart struct {
 	Elapsed     time.Duration              // Elapsed is the time since the restart last made progress, less any stagger.
 	StaggerLeft time.Duration              // StaggerLeft is the time until the next turn may be granted.
-	Replies     map[string]tracking.Report // Replies holds the condition of the voters that were just queried.
+	Replies     map[string]runstate.Report // Replies holds the condition of the voters that were just queried.
 
 	DrainedFor  string        // DrainedFor is the ID of the drain for which this process fails its health route, or "".
 	WarningLeft time.Duration // WarningLeft is the time until load balancers have noticed that.
@@ -228,7 +229,7 @@ func (v *View) restartSuccessors() []string {
 // AskRestart returns the run with the drained local member's request for permission to restart. It returns nil if the
 // member has lost its turn in the rolling restart id. limit is how long the member may take from the permission until
 // it is done.
-func (v *View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
+func (v *View) AskRestart(id, nonce string, limit time.Duration) *runstate.Run {
 	restart := v.Run.Restart
 	if !restart.InProgress() || restart.ID != id {
 		return nil
@@ -256,7 +257,7 @@ func (v *View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 
 // NoteRestartStop returns the run with w, the wait for the local member's Stop hook, in the turn that was permitted for
 // the request nonce. It returns nil if there is no such turn, or it already has that wait.
-func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *tracking.Run {
+func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *runstate.Run {
 	restart := v.Run.Restart
 	if !restart.InProgress() || restart.Turn == nil {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -22,7 +23,7 @@ func (v *View) endRestored() Step {
 	run.Ended = v.Now
 	run.Turns = nil
 	run.Wish = tracking.Go
-	run.Back = tracking.Back{}
+	run.Back = runstate.Back{}
 
 	run.LastState = fmt.Sprintf("run %s reappeared when a backup of the record was restored; "+
 		"the journal of %s shows that it had ended, so it does not continue", run.ID, v.Self)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -134,7 +135,7 @@ func LacksTarget(reason string) bool {
 
 // Staying returns a phrase such as "m1 stays on 1.0" for each reachable member that r excludes and leaves on another
 // version.
-func (v *View) Staying(r *tracking.Run) []string {
+func (v *View) Staying(r *runstate.Run) []string {
 	var all []string
 	for _, id := range r.Forgotten {
 		running := v.runningVersion(id)

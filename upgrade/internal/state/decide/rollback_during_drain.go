@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // MakeWayForRollback returns the run after a rolling restart or a drain has made way for a rollback, or nil if nothing
 // changes. by is who has requested the rollback.
-func (v *View) MakeWayForRollback(by string) *tracking.Run {
+func (v *View) MakeWayForRollback(by string) *runstate.Run {
 	restart := v.Run.Restart
 	if !restart.InProgress() {
 		return nil

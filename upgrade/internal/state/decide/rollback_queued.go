@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -18,7 +19,7 @@ import (
 
 // QueueRollback returns the current run, cancelled and with the rollback request queued to follow it. It returns a
 // refusal if there is no usable rollback target.
-func (v *View) QueueRollback(request tracking.Back) (tracking.Run, error) {
+func (v *View) QueueRollback(request runstate.Back) (runstate.Run, error) {
 	run := v.Draft()
 	run.Waiting = v.Run.Waiting
 
@@ -86,14 +87,14 @@ func (v *View) versionBeforeRun() string {
 func (v *View) startQueuedRollback() Step {
 	old := &v.Run
 	request := &v.Run.Back
-	rollback := tracking.Run{
+	rollback := runstate.Run{
 		ID:         request.Run,
 		Kind:       tracking.KindRollback,
 		Status:     tracking.Working,
 		Started:    v.Now,
 		RollbackOf: old.Chain(),
 		From:       old.Archive.Version,
-		Archive:    tracking.Archive{Product: old.Archive.Product, Version: request.To},
+		Archive:    runstate.Archive{Product: old.Archive.Product, Version: request.To},
 
 		// The options of the request.
 		By:        request.By,
@@ -125,7 +126,7 @@ func (v *View) startQueuedRollback() Step {
 }
 
 // finishUntouchedRollback marks a new rollback as finished, because the cancelled run has upgraded no member.
-func (v *View) finishUntouchedRollback(rollback *tracking.Run) {
+func (v *View) finishUntouchedRollback(rollback *runstate.Run) {
 	target := rollback.Archive.Version
 	rollback.Status = tracking.Finished
 	rollback.Phase = PhaseUntouched
@@ -169,7 +170,7 @@ func (v *View) cancelledBeforeAnyChange() bool {
 }
 
 // StartLine returns the transcript line that announces the start of r, with its options.
-func StartLine(r *tracking.Run) string {
+func StartLine(r *runstate.Run) string {
 	verb := "started"
 	switch {
 	case r.RetryOf != "":

@@ -3,6 +3,7 @@ package decide
 import (
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -10,7 +11,7 @@ import (
 func TestQueuedRollback(t *testing.T) {
 	noneUpgraded := func(*View) {}
 	m2Upgraded := func(v *View) {
-		v.report("m2", func(r *tracking.Report) {
+		v.report("m2", func(r *runstate.Report) {
 			r.Program = "new"
 			r.Version = "2"
 		})
@@ -96,7 +97,7 @@ func TestQueuedRollback(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			v := three()
 			c.before(&v)
-			queued, err := v.QueueRollback(tracking.Back{Run: "S", By: "jane", Rules: v.Plan.Rules})
+			queued, err := v.QueueRollback(runstate.Back{Run: "S", By: "jane", Rules: v.Plan.Rules})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -152,14 +153,14 @@ func TestQueuedRollbackTarget(t *testing.T) {
 		"none upgraded, one version unknown": {
 			edit: func(v *View) {
 				v.Run.Ran = []string{"0", "1"}
-				v.report("m3", func(r *tracking.Report) { r.Version = "" })
+				v.report("m3", func(r *runstate.Report) { r.Version = "" })
 			},
 			want: "1",
 		},
 		"half-way": {
 			edit: func(v *View) {
 				v.Run.Ran = []string{"0", "1"}
-				v.report("m2", func(r *tracking.Report) { r.Version = "2" })
+				v.report("m2", func(r *runstate.Report) { r.Version = "2" })
 			},
 			want: "1",
 		},
@@ -168,7 +169,7 @@ func TestQueuedRollbackTarget(t *testing.T) {
 				v.Run.Ran = []string{"0", "1"}
 				v.Local.Version = "2"
 				for id := range v.Reports {
-					v.report(id, func(r *tracking.Report) {
+					v.report(id, func(r *runstate.Report) {
 						r.Version = "2"
 						r.Previous = "1"
 					})
@@ -184,7 +185,7 @@ func TestQueuedRollbackTarget(t *testing.T) {
 			edit: func(v *View) {
 				v.Run.Ran = []string{"0", "1"}
 				v.Run.Archive.Version = "1"
-				v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
+				v.report("m2", func(r *runstate.Report) { r.Previous = "0" })
 			},
 			want: "1",
 		},
@@ -192,7 +193,7 @@ func TestQueuedRollbackTarget(t *testing.T) {
 		v := three()
 		c.edit(&v)
 
-		run, err := v.QueueRollback(tracking.Back{Run: "S"})
+		run, err := v.QueueRollback(runstate.Back{Run: "S"})
 
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

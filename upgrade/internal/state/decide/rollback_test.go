@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -14,17 +15,17 @@ func rollbackOfThree() View {
 	v.Run.Kind = tracking.KindRollback
 	v.Run.RollbackOf = "Q"
 	v.Run.From = "2"
-	v.Run.Archive = tracking.Archive{Product: "kvd", Version: "1"}
+	v.Run.Archive = runstate.Archive{Product: "kvd", Version: "1"}
 
 	v.Local.Digest = "new"
 	v.Local.Version = "2"
 	v.Local.VerifiedSums = ""
 	for _, id := range v.Plan.Members {
-		v.report(id, func(r *tracking.Report) {
+		v.report(id, func(r *runstate.Report) {
 			r.Program = "new"
 			r.Version = "2"
 			r.Holds = ""
-			r.Checked = &tracking.Checked{Run: "R", Target: "old", Version: "1"}
+			r.Checked = &runstate.Checked{Run: "R", Target: "old", Version: "1"}
 		})
 	}
 	return v
@@ -44,7 +45,7 @@ func TestDecideRollback(t *testing.T) {
 
 	t.Run("skips a member that runs the old binary", func(t *testing.T) {
 		v := rollbackOfThree()
-		v.report("m2", func(r *tracking.Report) {
+		v.report("m2", func(r *runstate.Report) {
 			r.Program = "old"
 			r.Version = "1"
 		})
@@ -58,7 +59,7 @@ func TestDecideRollback(t *testing.T) {
 
 	t.Run("fails before any change if a member cannot roll back", func(t *testing.T) {
 		v := rollbackOfThree()
-		v.report("m3", func(r *tracking.Report) {
+		v.report("m3", func(r *runstate.Report) {
 			r.Checked.Reason = "NoPrevious"
 			r.Checked.Text = "keeps nothing"
 		})
@@ -85,7 +86,7 @@ func TestDecideRollback(t *testing.T) {
 	t.Run("takes a member's target from its checks", func(t *testing.T) {
 		for _, id := range []string{"m1", "m2", "m3"} {
 			v := rollbackOfThree()
-			v.report(id, func(r *tracking.Report) { r.Checked.Version = "0.9" })
+			v.report(id, func(r *runstate.Report) { r.Checked.Version = "0.9" })
 
 			if got := v.TargetVersion(id); got != "0.9" {
 				t.Errorf("target of %s = %q, want 0.9", id, got)
@@ -124,7 +125,7 @@ func TestCommitDeletesPreviousBinary(t *testing.T) {
 		"done and reported": {
 			edit: func(v *View) {
 				v.Local.CommitApplied = true
-				v.report("m1", func(r *tracking.Report) { r.Previous = "1" })
+				v.report("m1", func(r *runstate.Report) { r.Previous = "1" })
 			},
 			want: ActReport,
 		},
@@ -163,7 +164,7 @@ func TestCommitDeletesPreviousBinary(t *testing.T) {
 		v := three()
 		v.Run.Status = tracking.Finished
 		v.Run.Committed = committed
-		v.report("m1", func(r *tracking.Report) { r.Previous = "" })
+		v.report("m1", func(r *runstate.Report) { r.Previous = "" })
 		c.edit(&v)
 
 		if got := Next(v).Do; got != c.want {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -14,16 +15,16 @@ import (
 // alarm may hold, which compare replicas, and how one fails after it has finished.
 
 // ByOperator reports whether a person has requested the run r.
-func ByOperator(r *tracking.Run) bool { return !IsAutomatic(r.By) && r.By != ByPolicy }
+func ByOperator(r *runstate.Run) bool { return !IsAutomatic(r.By) && r.By != ByPolicy }
 
 // OperatorLeaves reports whether r is an operator's rollback from the release running, and undoes no earlier rollback.
-func OperatorLeaves(r *tracking.Run, running string) bool {
+func OperatorLeaves(r *runstate.Run, running string) bool {
 	operatorsRollback := r.Kind == tracking.KindRollback && ByOperator(r)
 	return operatorsRollback && r.From == running && !goesForward(r)
 }
 
 // goesForward reports whether the rollback r restores a release that is newer than the one it leaves.
-func goesForward(r *tracking.Run) bool {
+func goesForward(r *runstate.Run) bool {
 	order, ordered := version.Compare(r.Archive.Version, r.From)
 	if ordered && order != 0 {
 		return order > 0
@@ -35,12 +36,12 @@ func goesForward(r *tracking.Run) bool {
 
 // undoesFinished reports whether the rollback r leaves a release that has run on all members. A fix for that release may
 // have reached some of them since.
-func undoesFinished(r *tracking.Run) bool { return ranLast(r) != "" && ranLast(r) != r.Archive.Version }
+func undoesFinished(r *runstate.Run) bool { return ranLast(r) != "" && ranLast(r) != r.Archive.Version }
 
 // NoteTrouble records in a new rollback what is known against the release that it leaves, because the alarms end while
 // the members roll back. It sets Troubled if that release has failed or has an alarm, and Damaged if the alarm is about
 // replicas.
-func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
+func (v *View) NoteTrouble(rollback *runstate.Run, alarms []api.Alarm) {
 	previous := &v.Run // the run that the rollback replaces
 
 	// A retry keeps the marks of the earlier attempt. A run has a mark if the field holds the run's own ID.
@@ -67,7 +68,7 @@ func (v *View) NoteTrouble(rollback *tracking.Run, alarms []api.Alarm) {
 
 // inheritTroubleMarks marks retry as Troubled and as Damaged if the earlier attempt was. A run has such a mark if the
 // field holds the run's own ID.
-func inheritTroubleMarks(retry, earlier *tracking.Run) {
+func inheritTroubleMarks(retry, earlier *runstate.Run) {
 	if earlier.Troubled == earlier.ID {
 		retry.Troubled = retry.ID
 	}
@@ -77,14 +78,14 @@ func inheritTroubleMarks(retry, earlier *tracking.Run) {
 }
 
 // isFailedUpgradeTo reports whether r is an upgrade to release that has failed. A cancellation is no failure.
-func isFailedUpgradeTo(r *tracking.Run, release string) bool {
+func isFailedUpgradeTo(r *runstate.Run, release string) bool {
 	failed := r.Reason != "" && r.Reason != reasons.Cancelled
 	return failed && r.Kind != tracking.KindRollback && r.Archive.Version == release
 }
 
 // noteAlarmsOnRelease marks rollback as Troubled if one of alarms is about release, and as Damaged if the recorded run
 // has an alarm about the replicas of release.
-func (v *View) noteAlarmsOnRelease(rollback *tracking.Run, release string, alarms []api.Alarm) {
+func (v *View) noteAlarmsOnRelease(rollback *runstate.Run, release string, alarms []api.Alarm) {
 	if slices.ContainsFunc(alarms, func(a api.Alarm) bool { return a.Version == release }) {
 		rollback.Troubled = rollback.ID
 	}
@@ -94,8 +95,8 @@ func (v *View) noteAlarmsOnRelease(rollback *tracking.Run, release string, alarm
 }
 
 // hasReplicaAlarm reports whether r has an alarm about the replicas of version.
-func hasReplicaAlarm(r *tracking.Run, version string) bool {
-	return slices.ContainsFunc(storedAlarms(r), func(a tracking.RunAnalysis) bool {
+func hasReplicaAlarm(r *runstate.Run, version string) bool {
+	return slices.ContainsFunc(storedAlarms(r), func(a runstate.RunAnalysis) bool {
 		return VersionOf(a) == version && MainFinding(a.Evidence) == finding.Replica
 	})
 }
@@ -133,7 +134,7 @@ func (v *View) ComparesReplicas() bool {
 }
 
 // mayHoldRollback reports whether the alarm a may pause the rollback in progress.
-func (v *View) mayHoldRollback(a tracking.RunAnalysis) bool {
+func (v *View) mayHoldRollback(a runstate.RunAnalysis) bool {
 	r := &v.Run
 	if !OperatorLeaves(r, r.From) {
 		return false

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -38,7 +39,7 @@ func (v *View) finish(done int) Step {
 }
 
 // describeFinishedRun returns the part of the final message that states what the finished run has installed, and where.
-func (v *View) describeFinishedRun(run *tracking.Run) string {
+func (v *View) describeFinishedRun(run *runstate.Run) string {
 	isRollback := run.Kind == tracking.KindRollback
 	members := namesOrCount(memberIDsWhere(v.Participants(), v.Finished))
 	took := formatDuration(v.Now.Sub(run.Started))
@@ -94,7 +95,7 @@ func (v *View) describeMissingMembers() string {
 
 // FailRun returns the step that ends the run as failed or cancelled, with a summary of the members' versions and advice
 // for the operator. run is a draft, and member is the member at fault, if any.
-func (v *View) FailRun(run tracking.Run, member, reason, text string) Step {
+func (v *View) FailRun(run runstate.Run, member, reason, text string) Step {
 	remedy := v.remedyFor(member, reason)
 
 	// A cancelled run can fail for another reason. The record keeps that reason, because it shows whether a member may
@@ -148,7 +149,7 @@ func (v *View) Tombstone(who string) Step {
 	run.Phase = ""
 	run.Turns = nil
 	run.Removed = v.Now
-	run.Archive = tracking.Archive{Product: run.Archive.Product, Version: run.Archive.Version}
-	run.Back = tracking.Back{}
+	run.Archive = runstate.Archive{Product: run.Archive.Product, Version: run.Archive.Version}
+	run.Back = runstate.Back{}
 	return writeRun(run)
 }

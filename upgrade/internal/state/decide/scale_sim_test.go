@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -48,10 +49,10 @@ type crowd struct {
 	now    time.Time
 	agenda agenda
 
-	run     tracking.Run
-	plan    tracking.Plan
+	run     runstate.Run
+	plan    runstate.Plan
 	list    []cluster.Member
-	reports map[string]tracking.Report
+	reports map[string]runstate.Report
 	nodes   map[string]*node
 	leader  *node
 	rested  time.Time // when the leader may look again
@@ -81,16 +82,16 @@ type node struct {
 func newCrowd(tb testing.TB, config crowdConfig) *crowd {
 	c := &crowd{
 		crowdConfig: config, tb: tb, rng: rand.New(rand.NewPCG(1, 2)), now: modelNow,
-		reports: map[string]tracking.Report{}, nodes: map[string]*node{}, decided: func(View, Step) {},
+		reports: map[string]runstate.Report{}, nodes: map[string]*node{}, decided: func(View, Step) {},
 	}
-	c.run = tracking.Run{
+	c.run = runstate.Run{
 		ID:      "R0",
 		Kind:    tracking.KindUpgrade,
 		Status:  tracking.Working,
 		Started: c.now,
 		From:    "1.0.0",
 		Ran:     []string{"1.0.0"},
-		Archive: tracking.Archive{Product: "shop", Version: "1.1.0", Sums: "sums"},
+		Archive: runstate.Archive{Product: "shop", Version: "1.1.0", Sums: "sums"},
 		Rules: tracking.Rules{
 			MaxUnavailable: 1,
 			MemberTimeout:  10 * time.Minute,
@@ -131,21 +132,21 @@ func (c *crowd) add() {
 		LocalBinary:  LocalBinary{Version: "1.0.0", Digest: binaryDigest("1.0.0")},
 		LocalRelease: LocalRelease{VerifiedSums: "sums"},
 	}
-	report := tracking.Report{Zone: n.local.Zone, Holds: "sums", HoldsFor: c.run.ID}
+	report := runstate.Report{Zone: n.local.Zone, Holds: "sums", HoldsFor: c.run.ID}
 
 	// The first member leads, so it goes last, and it has received the upload.
 	follower := i > 0
 	if follower && i <= c.done {
 		n.local.Version = "1.1.0"
 		n.local.Digest = binaryDigest("1.1.0")
-		report.Last = &tracking.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Digest}
+		report.Last = &runstate.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Digest}
 	}
 
 	unreachable := !c.cluster && i%100 == 99
 	if follower && c.rollout.FetchByWave {
 		n.local.VerifiedSums = ""
 	} else if !unreachable {
-		report.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0")}
+		report.Checked = &runstate.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0")}
 	}
 
 	c.nodes[id] = n
@@ -243,10 +244,10 @@ func (c *crowd) view(n *node) View {
 		v.MinAvailable = len(c.list) / 2
 	}
 	if n != c.leader {
-		v.Reports = map[string]tracking.Report{n.id: c.reports[n.id]}
+		v.Reports = map[string]runstate.Report{n.id: c.reports[n.id]}
 	}
 	if t := c.run.Turn(n.id); t != nil && t.State == tracking.Rejoining && t.NewBoot == n.boot {
-		v.Local.Rejoin = &tracking.Rejoin{
+		v.Local.Rejoin = &runstate.Rejoin{
 			Run: c.run.ID, Attempt: t.Attempt, Boot: n.boot, Program: n.local.Digest,
 			Soaking: n.bad || c.now.Sub(n.booted) < c.run.Rules.MinHealthy,
 		}
@@ -299,7 +300,7 @@ func (c *crowd) do(n *node, v View, s Step) {
 	case ActSwap:
 		c.swap(v, s.Run)
 	case ActWritePlan:
-		c.plan = tracking.Plan{Run: c.run.ID, Rules: c.run.Rules, Members: v.PlanMembers()}
+		c.plan = runstate.Plan{Run: c.run.ID, Rules: c.run.Rules, Members: v.PlanMembers()}
 		c.measure("plan", c.plan)
 	case ActReport:
 		c.report(n, v)
@@ -334,7 +335,7 @@ func (c *crowd) do(n *node, v View, s Step) {
 // check reports that n has passed its checks.
 func (c *crowd) check(n *node) {
 	report := c.reports[n.id]
-	report.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0")}
+	report.Checked = &runstate.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0")}
 	c.reports[n.id] = report
 
 	n.checked = c.now
@@ -390,7 +391,7 @@ func (c *crowd) report(n *node, v View) {
 	r := c.reports[n.id]
 	if t := v.Run.Turn(n.id); t != nil && t.State == tracking.Accepted {
 		n.local.OnTrial = false
-		r.Last = &tracking.LastWord{
+		r.Last = &runstate.LastWord{
 			Run:     c.run.ID,
 			Attempt: t.Attempt,
 			State:   tracking.Done,
@@ -417,7 +418,7 @@ func (c *crowd) report(n *node, v View) {
 }
 
 // swap replaces the run of v by r. Besides those that conflict, one in a hundred is lost.
-func (c *crowd) swap(v View, r tracking.Run) bool {
+func (c *crowd) swap(v View, r runstate.Run) bool {
 	if v.Run.Rev != c.run.Rev || c.rng.IntN(100) == 0 {
 		c.lost++
 		if v.Self == c.leader.id {
@@ -431,7 +432,7 @@ func (c *crowd) swap(v View, r tracking.Run) bool {
 }
 
 // write replaces the run, and lets the members notice that.
-func (c *crowd) write(run tracking.Run) {
+func (c *crowd) write(run runstate.Run) {
 	c.swaps++
 	c.widest = max(c.widest, len(run.Turns))
 	if c.swaps%64 == 0 || run.Status != tracking.Working { // encoding each would take most of the time
@@ -447,7 +448,7 @@ func (c *crowd) write(run tracking.Run) {
 }
 
 // wakeAffected schedules a step for each member that is affected by the change from old to run.
-func (c *crowd) wakeAffected(old, run *tracking.Run) {
+func (c *crowd) wakeAffected(old, run *runstate.Run) {
 	if !slices.Equal(old.Fetch.Members, run.Fetch.Members) {
 		for _, id := range run.Fetch.Members {
 			if !slices.Contains(old.Fetch.Members, id) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -128,8 +129,8 @@ func TestValuesStaySmall(t *testing.T) {
 			// Measure also the removed run, and a history that is full of such runs.
 			v := c.view(c.leader)
 			c.write(v.Tombstone("jane").Run)
-			var history tracking.History
-			for range tracking.MaxHistory {
+			var history runstate.History
+			for range runstate.MaxHistory {
 				ending, _ := c.run.Ending()
 				history = history.With(ending)
 			}

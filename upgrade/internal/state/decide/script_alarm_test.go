@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -48,7 +49,7 @@ func (c *scriptCluster) executeAfterRun(command, arg string) {
 		p.RollbackReason = "crashed 3 times"
 	case "damage":
 		p := c.process(id)
-		p.Standing = tracking.Standing{Boot: p.boot, Damaged: "rejected an entry"}
+		p.Standing = runstate.Standing{Boot: p.boot, Damaged: "rejected an entry"}
 	case "reboot":
 		c.start(id, c.process(id).Version)
 
@@ -83,11 +84,11 @@ func (c *scriptCluster) judge(id, verdict string) *tracking.Analysis {
 }
 
 // nextRun returns a run that takes all members from the leader's version to another.
-func (c *scriptCluster) nextRun(kind, to string) tracking.Run {
+func (c *scriptCluster) nextRun(kind, to string) runstate.Run {
 	v := c.view(c.shared.leader())
-	return tracking.Run{
+	return runstate.Run{
 		ID: c.newID(), Kind: kind, Status: tracking.Working, Started: v.Now, Rules: scriptRules, Ran: v.Run.Ran,
-		From: v.Local.Version, Archive: tracking.Archive{Version: to, Sums: to},
+		From: v.Local.Version, Archive: runstate.Archive{Version: to, Sums: to},
 	}
 }
 

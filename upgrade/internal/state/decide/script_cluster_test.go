@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -42,7 +43,7 @@ type scriptProcess struct {
 }
 
 func newScriptCluster(t *testing.T) *scriptCluster {
-	shared := View{Now: modelNow, MinAvailable: 1, Reports: map[string]tracking.Report{}}
+	shared := View{Now: modelNow, MinAvailable: 1, Reports: map[string]runstate.Report{}}
 	return &scriptCluster{t: t, shared: shared, processes: map[string]*scriptProcess{}}
 }
 
@@ -108,10 +109,10 @@ func (c *scriptCluster) view(id string) View {
 	v.Local = process.Local
 
 	if !v.Leads() {
-		v.Reports = map[string]tracking.Report{id: v.Reports[id]}
+		v.Reports = map[string]runstate.Report{id: v.Reports[id]}
 	}
 	if !v.Leads() || v.Plan.Run != v.Run.ID {
-		v.Plan = tracking.Plan{}
+		v.Plan = runstate.Plan{}
 	}
 
 	v.Local.LeaseExpired = process.Nonce != "" && v.Now.Sub(process.requested) >= scriptRules.RestartLease
@@ -128,7 +129,7 @@ func (c *scriptCluster) observeHealth(v *View, process *scriptProcess) {
 	v.Local.Restart.Confirmed = stayedHealthy
 
 	if turn := v.Run.Turn(v.Self); turn != nil && turn.State == tracking.Rejoining {
-		rejoin := &tracking.Rejoin{Run: v.Run.ID, Attempt: turn.Attempt, Boot: process.boot, Program: process.Digest}
+		rejoin := &runstate.Rejoin{Run: v.Run.ID, Attempt: turn.Attempt, Boot: process.boot, Program: process.Digest}
 		if process.trouble != "" {
 			rejoin.Trouble = process.trouble
 			rejoin.Reason = reasons.ServerNotReady
@@ -170,7 +171,7 @@ func (c *scriptCluster) perform(v View, s Step) string {
 		return describeWrite(v.Run, s.Run)
 
 	case ActWritePlan:
-		c.shared.Plan = tracking.Plan{Run: run.ID, Rules: run.Rules, Members: v.PlanMembers()}
+		c.shared.Plan = runstate.Plan{Run: run.ID, Rules: run.Rules, Members: v.PlanMembers()}
 		return "write plan"
 
 	case ActFetchRelease:
@@ -178,12 +179,12 @@ func (c *scriptCluster) perform(v View, s Step) string {
 		return "fetch release"
 
 	case ActCheck:
-		checked := &tracking.Checked{
+		checked := &runstate.Checked{
 			Run:     run.ID,
 			Target:  run.Archive.Version,
 			Version: run.Archive.Version,
 		}
-		c.shared.report(id, func(r *tracking.Report) { r.Checked = checked })
+		c.shared.report(id, func(r *runstate.Report) { r.Checked = checked })
 		return "run checks"
 
 	case ActPrepare:
@@ -248,11 +249,11 @@ func (c *scriptCluster) perform(v View, s Step) string {
 // report writes the report of the member that has observed v.
 func (c *scriptCluster) report(v View) {
 	p := c.process(v.Self)
-	c.shared.report(v.Self, func(r *tracking.Report) {
+	c.shared.report(v.Self, func(r *runstate.Report) {
 		if t := v.AcceptedTurn(); t != nil {
 			p.OnTrial = false
 			v.Local.OnTrial = false
-			r.Last = &tracking.LastWord{
+			r.Last = &runstate.LastWord{
 				Run: v.Run.ID, Attempt: t.Attempt, State: tracking.Done, Version: p.Version, Program: p.Digest,
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -92,13 +93,13 @@ func (c *scriptCluster) execute(command, arg string) {
 
 	// Requests of an operator.
 	case "upgrade":
-		*run = tracking.Run{
+		*run = runstate.Run{
 			ID: "upgrade", Kind: tracking.KindUpgrade, Status: tracking.Working, Started: c.shared.Now, From: scriptOld,
-			Archive: tracking.Archive{Version: scriptNew, Sums: "sums"}, Rules: scriptRules, Ran: []string{scriptOld},
+			Archive: runstate.Archive{Version: scriptNew, Sums: "sums"}, Rules: scriptRules, Ran: []string{scriptOld},
 		}
 		run.Rules.Rollout.Waves = arg
 	case "stage", "unstage":
-		next := tracking.Run{ID: command, Status: tracking.None, Ran: run.Ran}
+		next := runstate.Run{ID: command, Status: tracking.None, Ran: run.Ran}
 		if command == "stage" {
 			next.Kind = tracking.KindUpgrade
 			next.Status = tracking.Staged
@@ -124,7 +125,7 @@ func (c *scriptCluster) execute(command, arg string) {
 		run.Wish = tracking.Cancel
 	case "rollback":
 		leader := c.view(c.shared.leader())
-		next, err := leader.QueueRollback(tracking.Back{Run: "rollback", Rules: scriptRules})
+		next, err := leader.QueueRollback(runstate.Back{Run: "rollback", Rules: scriptRules})
 		c.must(err)
 		*run = next
 
@@ -225,7 +226,7 @@ func (c *scriptCluster) fatalf(format string, args ...any) {
 }
 
 // describeWrite returns the differences between two values of the run, in the words of the scripts.
-func describeWrite(old, next tracking.Run) string {
+func describeWrite(old, next runstate.Run) string {
 	if old.Restart.InProgress() {
 		return describeRestartWrite(old.Restart, next.Restart)
 	}
@@ -260,7 +261,7 @@ func describeWrite(old, next tracking.Run) string {
 }
 
 // describeTurns returns how the turns of a run have changed, or "" if they have not.
-func describeTurns(old, next *tracking.Run) string {
+func describeTurns(old, next *runstate.Run) string {
 	var changes []string
 	for _, turn := range old.Turns {
 		if next.Turn(turn.Member) == nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -51,7 +52,7 @@ func (v *View) trialsUnreported() bool {
 }
 
 // ReportTrials adds to r, the local member's report, its results in the trials that the last voter waits for.
-func (v *View) ReportTrials(r *tracking.Report) {
+func (v *View) ReportTrials(r *runstate.Report) {
 	if v.Local.Snapshot != "" {
 		r.Snapshot = string(v.Local.Snapshot)
 		r.SnapshotOf = v.Run.ID
@@ -74,7 +75,7 @@ func (v *View) SnapshotDue() bool {
 
 // beginSnapshotTrial chooses the follower that takes the snapshot while turn waits, or ends the wait if there is no
 // such trial. run is a draft, which is written unless the trial has to wait for other members.
-func (v *View) beginSnapshotTrial(run tracking.Run, turn tracking.Turn) Step {
+func (v *View) beginSnapshotTrial(run runstate.Run, turn tracking.Turn) Step {
 	if !v.Local.Snapshots || slices.Contains(run.Overrides, api.CheckSnapshotTrial) {
 		return endWait(run, turn.Member)
 	}
@@ -195,7 +196,7 @@ func (v *View) endSnapshotTrial(turn tracking.Turn, outcome SnapshotOutcome) Ste
 
 // Proven reports whether version, which the upgrade chain has installed here, has run on all members according to r.
 // Until then, a snapshot could make its faults permanent.
-func Proven(r *tracking.Run, chain, version string) bool {
+func Proven(r *runstate.Run, chain, version string) bool {
 	if r.Chain() == chain && r.Status == tracking.Working {
 		return false
 	}

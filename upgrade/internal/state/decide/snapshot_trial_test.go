@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -16,13 +17,13 @@ func beforeSnapshotTrial() View {
 	return v
 }
 
-func hasWarning(r tracking.Run) bool {
+func hasWarning(r runstate.Run) bool {
 	return slices.ContainsFunc(r.Log, func(l tracking.Line) bool { return l.Type == LineWarning })
 }
 
 func TestSnapshotTrialChoosesAFitFollower(t *testing.T) {
-	damaged := func(r *tracking.Report) {
-		r.Standing = tracking.Standing{Boot: r.Boot, Damaged: "has rejected an entry"}
+	damaged := func(r *runstate.Report) {
+		r.Standing = runstate.Standing{Boot: r.Boot, Damaged: "has rejected an entry"}
 	}
 
 	for name, c := range map[string]struct {
@@ -95,7 +96,7 @@ func TestSnapshotTrialOutcomes(t *testing.T) {
 		// The leader chooses m2, which then reports the outcome.
 		v := beforeSnapshotTrial()
 		v.Run = Next(v).Run
-		v.report("m2", func(r *tracking.Report) {
+		v.report("m2", func(r *runstate.Report) {
 			r.Snapshot = string(outcome)
 			r.SnapshotOf = v.Run.ID
 		})

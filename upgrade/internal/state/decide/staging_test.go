@@ -3,6 +3,7 @@ package decide
 import (
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -18,21 +19,21 @@ func TestStagingWaitsForAll(t *testing.T) {
 	}
 
 	// m3 held it only for an earlier run.
-	v.report("m3", func(r *tracking.Report) { r.HoldsFor = "Q" })
+	v.report("m3", func(r *runstate.Report) { r.HoldsFor = "Q" })
 	if step := v.coordinateStaging(); step.Do != ActNothing {
 		t.Errorf("m3 held it for another run: step %q to %q, want none", step.Do, step.Run.Status)
 	}
 
 	// m3 has failed to fetch it, and keeps trying.
-	v.report("m3", func(r *tracking.Report) {
-		r.Lacks = &tracking.Lack{Run: "R", Reason: "NoSpace", Text: "has no room"}
+	v.report("m3", func(r *runstate.Report) {
+		r.Lacks = &runstate.Lack{Run: "R", Reason: "NoSpace", Text: "has no room"}
 	})
 	if step := v.coordinateStaging(); step.Do != ActNothing {
 		t.Errorf("m3 still tries: step %q to %q, want none", step.Do, step.Run.Status)
 	}
 
 	// m3 gives up.
-	v.report("m3", func(r *tracking.Report) { r.Lacks.Refused = true })
+	v.report("m3", func(r *runstate.Report) { r.Lacks.Refused = true })
 	run := v.coordinateStaging().Run
 	if run.Status != tracking.Failed || run.FailedMember != "m3" || run.Reason != "NoSpace" {
 		t.Errorf("m3 refuses it: the run is %q by %q for %q, want failed by m3 for NoSpace",

@@ -6,12 +6,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // PhaseOf returns the phase that refines the status of r, such as "paused" or "cancelling".
-func PhaseOf(r *tracking.Run) string {
+func PhaseOf(r *runstate.Run) string {
 	cancelled := r.Wish == tracking.Cancel
 	workingOrFailed := r.Status == tracking.Working || r.Status == tracking.Failed
 	switch {
@@ -28,7 +29,7 @@ func PhaseOf(r *tracking.Run) string {
 }
 
 // Paused returns who paused r and when, or nil if r is not paused.
-func Paused(r *tracking.Run) *api.StatusPaused {
+func Paused(r *runstate.Run) *api.StatusPaused {
 	if r.Wish != tracking.Pause || r.Status != tracking.Working {
 		return nil
 	}
@@ -225,7 +226,7 @@ func (v *View) showActiveTurn(status *api.StatusMember, turn *tracking.Turn) {
 }
 
 // showTurnResult adds the result of a member's ended turn to its status.
-func showTurnResult(status *api.StatusMember, result *tracking.LastWord) {
+func showTurnResult(status *api.StatusMember, result *runstate.LastWord) {
 	status.State = string(result.State)
 	setMemberReason(status, result.Reason, result.Text)
 

@@ -2,12 +2,13 @@ package decide
 
 import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // Actions returns the commands that an operator can use in the state of r. keepsPrevious is true if a commit would
 // delete a previous binary, and rollbackChanges if a new rollback would change a member's binary.
-func Actions(r *tracking.Run, keepsPrevious, rollbackChanges bool) []string {
+func Actions(r *runstate.Run, keepsPrevious, rollbackChanges bool) []string {
 	actions := []string{}
 	cancelling := r.Wish == tracking.Cancel && r.Status != tracking.None
 	if cancelling || r.GoesBack() {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -59,7 +60,7 @@ func (v *View) StatusAnalysis() *api.StatusAnalysis {
 
 // analysisToShow returns the analysis that the status shows, with the current text of its alarm, and the members'
 // verdicts on its release. ok is false if there is no such analysis.
-func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
+func (v *View) analysisToShow() (_ runstate.RunAnalysis, _ verdicts, ok bool) {
 	alarm := v.canaryAlarmInEffect()
 
 	// Show this run's analysis if it has raised the alarm that is in effect.
@@ -82,7 +83,7 @@ func (v *View) analysisToShow() (_ tracking.RunAnalysis, _ verdicts, ok bool) {
 
 	// There is no alarm to show, so show this run's analysis without one, provided that the run has started.
 	if v.Run.Started.IsZero() {
-		return tracking.RunAnalysis{}, nil, false
+		return runstate.RunAnalysis{}, nil, false
 	}
 	ofThisRun.Alarm = ""
 	return ofThisRun, v.analysisOf, true
@@ -97,7 +98,7 @@ func (v *View) canaryAlarmInEffect() api.Alarm {
 }
 
 // evidenceToShow picks one member's result to represent analysis in the status. It returns nil if there is none.
-func (v *View) evidenceToShow(analysis tracking.RunAnalysis, count verdictCount, resultOf verdicts) *tracking.Analysis {
+func (v *View) evidenceToShow(analysis runstate.RunAnalysis, count verdictCount, resultOf verdicts) *tracking.Analysis {
 	// Unless there is an alarm to explain, show the trial that the run is waiting for.
 	if analysis.Alarm == "" {
 		if awaited := v.analysisOfAwaitedTrial(); awaited != nil {

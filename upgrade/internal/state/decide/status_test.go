@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -37,7 +38,7 @@ func TestStatusFromAnyMember(t *testing.T) {
 	// m2 is upgraded, and has gone down. m3 has been in its turn for a minute, and waits for m2.
 	v := three()
 	v.done("m2")
-	v.report("m2", func(r *tracking.Report) {
+	v.report("m2", func(r *runstate.Report) {
 		r.Version = "2"
 		r.Previous = "1"
 	})
@@ -56,7 +57,7 @@ func TestStatusFromAnyMember(t *testing.T) {
 		Since:   downSince,
 	}
 	for _, id := range []string{"m1", "m2", "m3"} { // all are built with this library version
-		v.report(id, func(r *tracking.Report) {
+		v.report(id, func(r *runstate.Report) {
 			r.Features = []string{features.Label}
 			r.FeaturesOf = r.Boot
 		})
@@ -143,7 +144,7 @@ func TestStatusOfPending(t *testing.T) {
 		},
 		"ran it already": {
 			edit: func(v *View) {
-				v.report("m3", func(r *tracking.Report) { r.Program = "new" })
+				v.report("m3", func(r *runstate.Report) { r.Program = "new" })
 			},
 			want: "pending LeaderGoesLast, pending, skipped",
 		},
@@ -161,7 +162,7 @@ func TestStatusOfPending(t *testing.T) {
 			want: "pending, done, failed BootFailed",
 		},
 		"gone": {
-			edit: func(v *View) { v.Run = tracking.Run{} },
+			edit: func(v *View) { v.Run = runstate.Run{} },
 			want: "pending, pending, pending",
 		},
 	} {
@@ -186,37 +187,37 @@ func TestPhaseAndActions(t *testing.T) {
 	const canCommit, canRollBack = false, false
 
 	for _, c := range []struct {
-		run         tracking.Run
+		run         runstate.Run
 		wantPhase   string
 		wantActions string
 	}{
 		{
-			run:         tracking.Run{},
+			run:         runstate.Run{},
 			wantPhase:   "",
 			wantActions: "stage",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Staging},
+			run:         runstate.Run{Status: tracking.Staging},
 			wantPhase:   "replicating",
 			wantActions: "unstage",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Staged},
+			run:         runstate.Run{Status: tracking.Staged},
 			wantPhase:   "",
 			wantActions: "start unstage",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Working},
+			run:         runstate.Run{Status: tracking.Working},
 			wantPhase:   "",
 			wantActions: "pause unstage",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Working, Turns: []tracking.Turn{{Member: "m1", To: "m2"}}},
+			run:         runstate.Run{Status: tracking.Working, Turns: []tracking.Turn{{Member: "m1", To: "m2"}}},
 			wantPhase:   "handing-off",
 			wantActions: "pause unstage",
 		},
 		{
-			run: tracking.Run{
+			run: runstate.Run{
 				Status: tracking.Working,
 				Wish:   tracking.Pause,
 				Turns:  []tracking.Turn{{Member: "m1", To: "m2"}},
@@ -225,27 +226,27 @@ func TestPhaseAndActions(t *testing.T) {
 			wantActions: "resume unstage",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Working, Wish: tracking.Cancel},
+			run:         runstate.Run{Status: tracking.Working, Wish: tracking.Cancel},
 			wantPhase:   "cancelling",
 			wantActions: "",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Failed, Wish: tracking.Cancel},
+			run:         runstate.Run{Status: tracking.Failed, Wish: tracking.Cancel},
 			wantPhase:   "cancelling",
 			wantActions: "",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Failed, Wish: tracking.Pause},
+			run:         runstate.Run{Status: tracking.Failed, Wish: tracking.Pause},
 			wantPhase:   "",
 			wantActions: "retry unstage",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Failed},
+			run:         runstate.Run{Status: tracking.Failed},
 			wantPhase:   "",
 			wantActions: "retry unstage",
 		},
 		{
-			run:         tracking.Run{Status: tracking.Finished},
+			run:         runstate.Run{Status: tracking.Finished},
 			wantPhase:   "",
 			wantActions: "unstage",
 		},
@@ -263,13 +264,13 @@ func TestActionsWithPreviousBinary(t *testing.T) {
 	const canCommit, canRollBack = true, true
 
 	for _, c := range []struct {
-		run  tracking.Run
+		run  runstate.Run
 		want string
 	}{
-		{tracking.Run{}, "stage rollback commit"},
-		{tracking.Run{Status: tracking.Staged}, "start rollback unstage"},
-		{tracking.Run{Status: tracking.Failed}, "retry rollback unstage"},
-		{tracking.Run{Status: tracking.Finished}, "rollback commit unstage"},
+		{runstate.Run{}, "stage rollback commit"},
+		{runstate.Run{Status: tracking.Staged}, "start rollback unstage"},
+		{runstate.Run{Status: tracking.Failed}, "retry rollback unstage"},
+		{runstate.Run{Status: tracking.Finished}, "rollback commit unstage"},
 	} {
 		if got := strings.Join(Actions(&c.run, canCommit, canRollBack), " "); got != c.want {
 			t.Errorf("status %q: actions %q, want %q", c.run.Status, got, c.want)
@@ -280,7 +281,7 @@ func TestActionsWithPreviousBinary(t *testing.T) {
 // The status says who has paused a run and when, until the run ends.
 func TestPausedOnlyWhileWorking(t *testing.T) {
 	pausedAt := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	run := tracking.Run{Status: tracking.Working, Wish: tracking.Pause, PausedBy: "jane", PausedAt: pausedAt}
+	run := runstate.Run{Status: tracking.Working, Wish: tracking.Pause, PausedBy: "jane", PausedAt: pausedAt}
 
 	if got := Paused(&run); got == nil || got.By != "jane" || !got.Since.Equal(pausedAt) {
 		t.Errorf("working run: pause %+v, want one by jane since %v", got, pausedAt)

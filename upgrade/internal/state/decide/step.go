@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -14,7 +15,7 @@ type Step struct {
 	// Do is the action to perform.
 	Do action
 	// Run is the new value of the run, for ActSwap and ActRestartSwap.
-	Run tracking.Run
+	Run runstate.Run
 	// To is the ID of the next leader, for ActTransferLeadership.
 	To string
 	// Wait is the time after which to call Next again even if nothing has changed, or 0 if that is unnecessary. For
@@ -60,10 +61,10 @@ const (
 )
 
 // writeRun returns the step that replaces the run in the record with r.
-func writeRun(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
+func writeRun(r runstate.Run) Step { return Step{Do: ActSwap, Run: r} }
 
 // Draft returns a copy of the run for a step to modify. Turns and Log are cloned, and Waiting is cleared.
-func (v *View) Draft() tracking.Run {
+func (v *View) Draft() runstate.Run {
 	r := v.Run
 	r.Turns = slices.Clone(r.Turns)
 	r.Log = slices.Clone(r.Log)
@@ -109,12 +110,12 @@ func (v *View) FailTurn(t tracking.Turn, reason, text string) Step {
 // Changes reports whether r differs from v.Run in a way that can affect a decision. It ignores the transcript, and the
 // texts and times of turns: a member that wrote the run only to update those would do so again after every read,
 // forever.
-func (v *View) Changes(r tracking.Run) bool {
+func (v *View) Changes(r runstate.Run) bool {
 	return !reflect.DeepEqual(essentials(v.Run), essentials(r))
 }
 
 // essentials returns r without the purely informational fields, for comparing runs.
-func essentials(r tracking.Run) tracking.Run {
+func essentials(r runstate.Run) runstate.Run {
 	r.Format = 0
 	r.Rev = 0
 	r.Lines = 0

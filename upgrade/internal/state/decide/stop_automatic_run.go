@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -51,7 +52,7 @@ func (v *View) WithoutObjection(reason string) []string {
 //
 // A run that has changed no member is cancelled. Any other is paused, and the turns that have no permission to restart
 // are revoked. A run continues if no restart is left, or if NoWayBack has made the release necessary.
-func (v *View) Object(why tracking.Waiting) *tracking.Run {
+func (v *View) Object(why tracking.Waiting) *runstate.Run {
 	if !v.Automatic() || v.Overruled(why.Reason) {
 		return nil
 	}
@@ -87,15 +88,15 @@ func (v *View) Object(why tracking.Waiting) *tracking.Run {
 }
 
 // cancelForObjection cancels run, an automatic upgrade that has changed no member, in the name of the update policy.
-func (v *View) cancelForObjection(run *tracking.Run, why tracking.Waiting) {
+func (v *View) cancelForObjection(run *runstate.Run, why tracking.Waiting) {
 	run.Wish = tracking.Cancel
 	run.CancelledBy = ByPolicy
-	run.SetNote(tracking.RunNote{Of: run.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
+	run.SetNote(runstate.RunNote{Of: run.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
 	run.Add(v.Now, "", "run.cancelling", "cancelling"+By(ByPolicy)+", before any member is changed: "+why.Message)
 }
 
 // pauseForObjection pauses the draft run on behalf of the update policy, and records why as an objection.
-func (v *View) pauseForObjection(run *tracking.Run, why tracking.Waiting) {
+func (v *View) pauseForObjection(run *runstate.Run, why tracking.Waiting) {
 	pausedForAlarm := v.pausedForAlarm()
 	if pausedForAlarm {
 		run.Analysis.Held = false // a later resume must not count as overruling the alarm

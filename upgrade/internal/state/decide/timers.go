@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -223,7 +224,7 @@ func (s stopwatches) read(now time.Time) map[string]time.Duration {
 // RestartedWithWrongBinary reports whether the report r shows that the member of t has restarted with the wrong binary,
 // in a process that the turn does not know. The coordinator then waits briefly for the member to report the cause, such
 // as a local rollback.
-func (v *View) RestartedWithWrongBinary(t tracking.Turn, r tracking.Report) bool {
+func (v *View) RestartedWithWrongBinary(t tracking.Turn, r runstate.Report) bool {
 	mayHaveRestarted := isRestarting(t) || t.State == tracking.TurnFailed
 	unknownProcess := r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot
 	return mayHaveRestarted && unknownProcess && r.Program != t.Digest

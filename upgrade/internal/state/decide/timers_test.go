@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // timed is a cluster that m1 leads, in which m2 has the turn.
-func timed(turn tracking.Turn, report tracking.Report) View {
+func timed(turn tracking.Turn, report runstate.Report) View {
 	turn.Member = "m2"
 	turn.Attempt = 1
 	turn.Budget = time.Hour
@@ -20,8 +21,8 @@ func timed(turn tracking.Turn, report tracking.Report) View {
 	return View{
 		Self:    "m1",
 		Members: []cluster.Member{{ID: "m1", Leader: true, Healthy: true}, {ID: "m2", Healthy: true}},
-		Run:     tracking.Run{ID: "R", Status: tracking.Working, Turns: []tracking.Turn{turn}},
-		Reports: map[string]tracking.Report{"m2": report},
+		Run:     runstate.Run{ID: "R", Status: tracking.Working, Turns: []tracking.Turn{turn}},
+		Reports: map[string]runstate.Report{"m2": report},
 	}
 }
 
@@ -33,47 +34,47 @@ func TestRestartedWithWrongBinary(t *testing.T) {
 	// The turn was claimed by the process b2, and b3 is the one that has rejoined.
 	for name, c := range map[string]struct {
 		state     tracking.State
-		report    tracking.Report
+		report    runstate.Report
 		wantTimer bool
 	}{
 		"the old binary, another process": {
 			state:     tracking.Restarting,
-			report:    tracking.Report{Boot: "b9", Program: "old"},
+			report:    runstate.Report{Boot: "b9", Program: "old"},
 			wantTimer: true,
 		},
 		"after it had rejoined": {
 			state:     tracking.Rejoining,
-			report:    tracking.Report{Boot: "b9", Program: "old"},
+			report:    runstate.Report{Boot: "b9", Program: "old"},
 			wantTimer: true,
 		},
 		"after its failure": {
 			state:     tracking.TurnFailed,
-			report:    tracking.Report{Boot: "b9", Program: "old"},
+			report:    runstate.Report{Boot: "b9", Program: "old"},
 			wantTimer: true,
 		},
 		"not restarted yet": {
 			state:     tracking.Restarting,
-			report:    tracking.Report{Boot: "b2", Program: "old"},
+			report:    runstate.Report{Boot: "b2", Program: "old"},
 			wantTimer: false,
 		},
 		"it has not even asked": {
 			state:     tracking.Prepared,
-			report:    tracking.Report{Boot: "b9", Program: "old"},
+			report:    runstate.Report{Boot: "b9", Program: "old"},
 			wantTimer: false,
 		},
 		"the new binary": {
 			state:     tracking.Restarting,
-			report:    tracking.Report{Boot: "b9", Program: "new"},
+			report:    runstate.Report{Boot: "b9", Program: "new"},
 			wantTimer: false,
 		},
 		"the process that rejoined": {
 			state:     tracking.Rejoining,
-			report:    tracking.Report{Boot: "b3", Program: "old"},
+			report:    runstate.Report{Boot: "b3", Program: "old"},
 			wantTimer: false,
 		},
 		"no report": {
 			state:     tracking.Restarting,
-			report:    tracking.Report{},
+			report:    runstate.Report{},
 			wantTimer: false,
 		},
 	} {
@@ -106,7 +107,7 @@ func TestRestartedWithWrongBinary(t *testing.T) {
 func TestTimersSkipAnOutage(t *testing.T) {
 	var timers Timers
 	v := timed(tracking.Turn{State: tracking.Rejoining},
-		tracking.Report{Boot: "b3", Rejoin: &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b3"}})
+		runstate.Report{Boot: "b3", Rejoin: &runstate.Rejoin{Run: "R", Attempt: 1, Boot: "b3"}})
 	v.Run.Waiting = &tracking.Waiting{Gate: "C"}
 
 	type reading struct{ spent, waited, healthy time.Duration }
@@ -135,7 +136,7 @@ func TestTimersRestartAtGates(t *testing.T) {
 		"the gate opens": func(v *View) { v.Run.Waiting = nil },
 	} {
 		var timers Timers
-		v := timed(tracking.Turn{State: tracking.Granted}, tracking.Report{})
+		v := timed(tracking.Turn{State: tracking.Granted}, runstate.Report{})
 		v.Run.Waiting = &tracking.Waiting{Gate: "A"}
 		interrupted := v
 		stop(&interrupted)

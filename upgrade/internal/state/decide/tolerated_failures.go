@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -25,7 +26,7 @@ func (v *View) handleFailedTurn(turn tracking.Turn, reason, text string) Step {
 
 	textWithoutID := strings.TrimPrefix(text, turn.Member+" ")
 	if v.tolerates(turn, reason) {
-		step := v.tolerate(tracking.Failure{Member: turn.Member, Reason: reason, Text: textWithoutID})
+		step := v.tolerate(runstate.Failure{Member: turn.Member, Reason: reason, Text: textWithoutID})
 		v.endInWave(&step.Run)
 		return step
 	}
@@ -87,7 +88,7 @@ func (v *View) failureLimitSuffix() string {
 }
 
 // tolerate returns the step that records failure, and continues the run without its member.
-func (v *View) tolerate(failure tracking.Failure) Step {
+func (v *View) tolerate(failure runstate.Failure) Step {
 	text := fmt.Sprintf("failure %d of %d tolerated; the run goes on without it: %s",
 		len(v.wave().Failed)+1, v.rollout().MaxFailures, failure.Text)
 
@@ -97,7 +98,7 @@ func (v *View) tolerate(failure tracking.Failure) Step {
 }
 
 // noteFailure adds failure to the failures of run, which is a draft.
-func (v *View) noteFailure(run *tracking.Run, failure tracking.Failure) {
+func (v *View) noteFailure(run *runstate.Run, failure runstate.Failure) {
 	run.Wave.Of = run.ID
 
 	// Drop or truncate the text, to keep the record small.
@@ -112,7 +113,7 @@ func (v *View) noteFailure(run *tracking.Run, failure tracking.Failure) {
 }
 
 // failure returns the tolerated failure of member in this run, or nil if there is none.
-func (v *View) failure(member string) *tracking.Failure {
+func (v *View) failure(member string) *runstate.Failure {
 	failed := v.wave().Failed
 	for i := range failed {
 		if failed[i].Member == member {
@@ -123,7 +124,7 @@ func (v *View) failure(member string) *tracking.Failure {
 }
 
 // failedMembers returns the IDs of the members in w.Failed.
-func failedMembers(w tracking.Wave) (ids []string) {
+func failedMembers(w runstate.Wave) (ids []string) {
 	for _, f := range w.Failed {
 		ids = append(ids, f.Member)
 	}
@@ -167,11 +168,11 @@ func (v *View) hasFatalFailure() bool {
 
 // noteOtherFailures adds the failed turns of run, except that of member, to run.Wave.Failed. It returns a clause that
 // names all other failed members, or "" if there are none.
-func (v *View) noteOtherFailures(run *tracking.Run, member string) string {
+func (v *View) noteOtherFailures(run *runstate.Run, member string) string {
 	for _, turn := range run.Turns {
 		otherFailed := turn.State == tracking.TurnFailed && turn.Member != member
 		if otherFailed && v.failure(turn.Member) == nil {
-			v.noteFailure(run, tracking.Failure{Member: turn.Member, Reason: turn.Reason, Text: turn.Text})
+			v.noteFailure(run, runstate.Failure{Member: turn.Member, Reason: turn.Reason, Text: turn.Text})
 		}
 	}
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -29,7 +30,7 @@ type Trial struct {
 	RollbackAt time.Time // when the binary is rolled back unless it is healthy; zero if unknown
 
 	// Checked is the unreported result of this process's checks for the current run, or nil.
-	Checked *tracking.Checked
+	Checked *runstate.Checked
 }
 
 // LostTurn reports whether no coordinator will accept the local binary, because the member has no turn in a run in

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -14,25 +15,25 @@ import (
 // replaced.
 
 // AnalyzesCanaries reports whether r is an upgrade in progress with canary analysis enabled.
-func AnalyzesCanaries(r *tracking.Run) bool {
+func AnalyzesCanaries(r *runstate.Run) bool {
 	return r.Status == tracking.Working && HasAnalysis(r)
 }
 
 // HasAnalysis reports whether r, in any status, is an upgrade with canary analysis enabled.
-func HasAnalysis(r *tracking.Run) bool {
+func HasAnalysis(r *runstate.Run) bool {
 	return r.Kind != tracking.KindRollback && Judges(r)
 }
 
 // Judges reports whether the traffic of the binaries that the upgrade or rollback r installs is analyzed.
-func Judges(r *tracking.Run) bool { return !slices.Contains(r.Overrides, api.CheckCanary) }
+func Judges(r *runstate.Run) bool { return !slices.Contains(r.Overrides, api.CheckCanary) }
 
 // JudgesContent reports whether the canary analysis of r includes the bodies and media types of responses.
-func JudgesContent(r *tracking.Run) bool {
+func JudgesContent(r *runstate.Run) bool {
 	return !slices.Contains(r.Overrides, api.CheckResponseContent)
 }
 
 // Observes reports whether the binaries that r installs are observed after their acceptance.
-func Observes(r *tracking.Run) bool {
+func Observes(r *runstate.Run) bool {
 	bakes := r.Kind != tracking.KindRollback && r.Rules.BakeTime > 0
 	watches := r.Status == tracking.Working && Judges(r)
 	return bakes || watches
@@ -40,7 +41,7 @@ func Observes(r *tracking.Run) bool {
 
 // Continues reports whether the upgrade whose first attempt had the ID chain is still active in r: it or a retry is in
 // progress, or its rollback is queued or in progress. Upgraded members use it to decide what their crashes cause.
-func Continues(r tracking.Run, chain string) bool {
+func Continues(r runstate.Run, chain string) bool {
 	working := r.Status == tracking.Working
 	if working && r.RollbackOf == chain {
 		return true
@@ -66,7 +67,7 @@ func (v *View) AcceptedTurn() *tracking.Turn {
 
 // LostBinary returns the failed turn result that the local member must report if its new binary was rolled back or
 // replaced after it was done with the run. It returns nil otherwise, and once that is reported.
-func (v *View) LostBinary() *tracking.LastWord {
+func (v *View) LostBinary() *runstate.LastWord {
 	result, ok := v.watchedResult()
 	if !ok || result.State == tracking.TurnFailed {
 		return nil
@@ -101,11 +102,11 @@ func (v *View) LostBinary() *tracking.LastWord {
 
 // watchedResult returns the turn result of the local member, if the run still watches that member for the loss of its
 // new binary. ok is false if the member is not done with the run, has already failed, or is no longer watched.
-func (v *View) watchedResult() (result tracking.LastWord, ok bool) {
+func (v *View) watchedResult() (result runstate.LastWord, ok bool) {
 	reported := v.TurnResult(v.Self)
 
 	if !v.watchesOwnBinary(reported) {
-		return tracking.LastWord{}, false
+		return runstate.LastWord{}, false
 	}
 	if reported != nil {
 		return *reported, true
@@ -116,20 +117,20 @@ func (v *View) watchedResult() (result tracking.LastWord, ok bool) {
 
 // resultImpliedByRollback returns a substitute turn result for the local member, if it has rolled back without having a
 // result in this run. An earlier run had then upgraded it, and its checks supply the binary that it has lost.
-func (v *View) resultImpliedByRollback() (result tracking.LastWord, ok bool) {
+func (v *View) resultImpliedByRollback() (result runstate.LastWord, ok bool) {
 	if v.deferred(v.Self) {
-		return tracking.LastWord{}, false // it rolled back in its first turn of this run, and gets a second one
+		return runstate.LastWord{}, false // it rolled back in its first turn of this run, and gets a second one
 	}
 	check := v.checkResult(v.Self)
 	if check != nil && v.Local.RollbackReason != "" {
-		return tracking.LastWord{Run: v.Run.ID, Version: v.TargetVersion(v.Self), Program: check.Target}, true
+		return runstate.LastWord{Run: v.Run.ID, Version: v.TargetVersion(v.Self), Program: check.Target}, true
 	}
-	return tracking.LastWord{}, false
+	return runstate.LastWord{}, false
 }
 
 // watchesOwnBinary reports whether the run watches the local member, outside its turn, for the loss of its new binary.
 // reported is the result of that member's turn, or nil.
-func (v *View) watchesOwnBinary(reported *tracking.LastWord) bool {
+func (v *View) watchesOwnBinary(reported *runstate.LastWord) bool {
 	if v.failure(v.Self) != nil {
 		return false // the run has recorded a failure already
 	}
@@ -151,17 +152,17 @@ func (v *View) watchesOwnBinary(reported *tracking.LastWord) bool {
 
 // reverted returns the failure of a member whose new binary was rolled back or replaced after its turn, or nil if it
 // was not.
-func (v *View) reverted(id string) *tracking.Failure {
+func (v *View) reverted(id string) *runstate.Failure {
 	result := v.TurnResult(id)
 	if result == nil || result.State != tracking.TurnFailed {
 		return nil
 	}
-	return &tracking.Failure{Member: id, Reason: result.Reason, Text: result.Text}
+	return &runstate.Failure{Member: id, Reason: result.Reason, Text: result.Text}
 }
 
 // lateFailure returns a failure of an already accepted member that the run has not recorded yet, or nil if there is
 // none.
-func (v *View) lateFailure() *tracking.Failure {
+func (v *View) lateFailure() *runstate.Failure {
 	// A cancelled run is ending anyway, and a leader's failure is recorded only once.
 	if v.Run.Wish == tracking.Cancel || v.leaderHasFailed() {
 		return nil
@@ -207,7 +208,7 @@ func (v View) noteLateFailure() Step {
 
 // recreatedTurn rebuilds the turn of an accepted member, which the run has removed, so that it can hold a late failure.
 func (v *View) recreatedTurn(member string) tracking.Turn {
-	result := cmp.Or(v.TurnResult(member), &tracking.LastWord{})
+	result := cmp.Or(v.TurnResult(member), &runstate.LastWord{})
 	return tracking.Turn{
 		Member:  member,
 		Addr:    v.Addr(member),

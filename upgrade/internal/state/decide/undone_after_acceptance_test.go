@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -19,11 +20,11 @@ func watching(upgraded ...string) View {
 	v.Run.Rules = v.Plan.Rules
 
 	for id := range v.Reports {
-		v.report(id, func(r *tracking.Report) {
+		v.report(id, func(r *runstate.Report) {
 			if slices.Contains(upgraded, id) {
 				r.Program = "new"
 				r.Version = "2"
-				r.Last = &tracking.LastWord{Run: "R", Attempt: 1, State: tracking.Done, Program: "new", Version: "2"}
+				r.Last = &runstate.LastWord{Run: "R", Attempt: 1, State: tracking.Done, Program: "new", Version: "2"}
 			}
 		})
 	}
@@ -38,7 +39,7 @@ func TestLateFailureAndMaxFailures(t *testing.T) {
 	for name, c := range map[string]struct {
 		fleet             bool
 		wave, maxFailures int
-		failedBefore      []tracking.Failure
+		failedBefore      []runstate.Failure
 		want              outcome
 		wantTolerated     bool // the failure counts against MaxFailures
 	}{
@@ -47,17 +48,17 @@ func TestLateFailureAndMaxFailures(t *testing.T) {
 		"the canary of a fleet":        {fleet: true, wave: 1, maxFailures: 1, want: fails},
 		"a cluster within that budget": {fleet: false, wave: 2, maxFailures: 1, want: fails},
 		"a fleet with a spent budget": {
-			fleet: true, wave: 2, maxFailures: 1, failedBefore: []tracking.Failure{{Member: "m9"}}, want: fails,
+			fleet: true, wave: 2, maxFailures: 1, failedBefore: []runstate.Failure{{Member: "m9"}}, want: fails,
 		},
 	} {
 		v := watching("m2")
 		v.Fleet = c.fleet
 		v.MinAvailable = 1
 		v.Run.Rules.Rollout = tracking.Rollout{Waves: "1", MaxFailures: c.maxFailures}
-		v.Run.Wave = tracking.Wave{Of: "R", Number: c.wave, Size: 1, Ended: 1, Failed: c.failedBefore}
+		v.Run.Wave = runstate.Wave{Of: "R", Number: c.wave, Size: 1, Ended: 1, Failed: c.failedBefore}
 
 		// m2 rolls back after its turn, and the leader records that.
-		v.report("m2", func(r *tracking.Report) {
+		v.report("m2", func(r *runstate.Report) {
 			r.Program = "old"
 			r.Version = "1"
 			r.Last.State = tracking.TurnFailed

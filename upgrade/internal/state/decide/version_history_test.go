@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -110,7 +111,7 @@ func TestTargetFromHistory(t *testing.T) {
 			v.Run.Ran = c.history
 			for i, id := range v.Plan.Members {
 				versions := c.members[(i+rotation)%3]
-				v.report(id, func(r *tracking.Report) {
+				v.report(id, func(r *runstate.Report) {
 					r.Version = versions[0]
 					r.Previous = ""
 					r.Keeps = versions[1:]
@@ -138,11 +139,11 @@ func TestTargetWithUnreachableMember(t *testing.T) {
 	v.Run.Ran = []string{"2", "1"}
 	v.Local.Version = "1"
 	v.Local.Previous = "2"
-	v.report("m2", func(r *tracking.Report) {
+	v.report("m2", func(r *runstate.Report) {
 		r.Version = "2"
 		r.Previous = "1"
 	})
-	v.report("m3", func(r *tracking.Report) {
+	v.report("m3", func(r *runstate.Report) {
 		r.Version = "1"
 		r.Previous = "2"
 	})
@@ -156,7 +157,7 @@ func TestTargetWithUnreachableMember(t *testing.T) {
 	v.Run.Ran = []string{"1", "2"}
 	v.Local.Version = "2"
 	v.Local.Previous = "1"
-	v.report("m3", func(r *tracking.Report) {
+	v.report("m3", func(r *runstate.Report) {
 		r.Version = "2"
 		r.Previous = "1"
 	})
@@ -170,8 +171,8 @@ func TestTargetWithUnreachableMember(t *testing.T) {
 func TestTargetWithUnreportedVersion(t *testing.T) {
 	v := three()
 	v.Run.Ran = []string{"0", "1"}
-	v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
-	v.report("m3", func(r *tracking.Report) { r.Version = "" })
+	v.report("m2", func(r *runstate.Report) { r.Previous = "0" })
+	v.report("m3", func(r *runstate.Report) { r.Version = "" })
 
 	if got := v.TargetFromHistory(); got != "0" {
 		t.Errorf("target %q, want 0", got)
@@ -195,7 +196,7 @@ func TestRanOnAll(t *testing.T) {
 		v := three()
 		v.Run.Ran = c.history
 		for _, id := range v.Plan.Members {
-			v.report(id, func(r *tracking.Report) {
+			v.report(id, func(r *runstate.Report) {
 				r.Version = "2"
 				r.Previous = "1"
 			})
@@ -218,7 +219,7 @@ func TestRanOnAllButOne(t *testing.T) {
 	v.Local.Version = "2"
 	for _, id := range []string{"m1", "m2"} {
 		v.done(id)
-		v.report(id, func(r *tracking.Report) {
+		v.report(id, func(r *runstate.Report) {
 			r.Version = "2"
 			r.Previous = "1"
 		})

@@ -3,6 +3,7 @@ package decide
 import (
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -22,7 +23,7 @@ func (v *View) RunVersion() string {
 }
 
 // Title returns the product and version of a for messages, or only the product if the version is unknown.
-func Title(a tracking.Archive) string { return strings.TrimSpace(a.Product + " " + a.Version) }
+func Title(a runstate.Archive) string { return strings.TrimSpace(a.Product + " " + a.Version) }
 
 // AnyRuns reports whether a member is known to run that version.
 func (v *View) AnyRuns(version string) bool {

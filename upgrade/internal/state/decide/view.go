@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -28,15 +29,15 @@ type View struct {
 	Local Local
 
 	// Run is the shared state of the current or most recent upgrade or rollback.
-	Run tracking.Run
+	Run runstate.Run
 	// Rev is the revision at which Run was read. A write succeeds only if it is still current.
 	Rev tracking.Revision
 	// Plan holds the members and rules that were fixed for Run. It is zero until the coordinator has written it, and in
 	// a follower's control loop.
-	Plan tracking.Plan
+	Plan runstate.Plan
 	// Reports holds each member's latest report, by ID. A follower's control loop reads only its own. A method that
 	// "needs the reports" requires a view with all of them.
-	Reports map[string]tracking.Report
+	Reports map[string]runstate.Report
 	// Libraries holds the library versions of the members that have just been asked, by ID. See [View.Library].
 	Libraries map[string]string
 
@@ -53,7 +54,7 @@ type View struct {
 	// AsPlanned is true if PlannedMembers is already known to be true, which saves a scan of all members.
 	AsPlanned bool
 	// Codec is the codec that decoded Run, for reuse when writing it. It may be nil.
-	Codec *tracking.RunCodec
+	Codec *runstate.RunCodec
 
 	// outageCache holds the result of outage during one step of the coordinator. It is nil at other times.
 	outageCache *outage
@@ -99,7 +100,7 @@ func (v *View) Addr(member string) string {
 }
 
 // TurnResult returns the result that member has reported for its turn in this run, or nil if there is none.
-func (v *View) TurnResult(member string) *tracking.LastWord {
+func (v *View) TurnResult(member string) *runstate.LastWord {
 	result := v.Reports[member].Last
 	if result == nil || result.Run != v.Run.ID {
 		return nil
@@ -108,7 +109,7 @@ func (v *View) TurnResult(member string) *tracking.LastWord {
 }
 
 // checkResult returns the result of the prerequisite checks of member for this run, or nil if it has reported none.
-func (v *View) checkResult(member string) *tracking.Checked {
+func (v *View) checkResult(member string) *runstate.Checked {
 	check := v.Reports[member].Checked
 	if check == nil || check.Run != v.Run.ID {
 		return nil

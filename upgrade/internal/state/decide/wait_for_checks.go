@@ -5,14 +5,15 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
 // checkFailed handles the failed prerequisite check c of member id: it tolerates the failure if MaxFailures allows, and
 // otherwise fails the run. done is the number of finished members.
-func (v *View) checkFailed(id string, c tracking.Checked, done int) Step {
+func (v *View) checkFailed(id string, c runstate.Checked, done int) Step {
 	if v.belowMaxFailures() {
-		return v.tolerate(tracking.Failure{Member: id, Reason: c.Reason, Text: "is not ready: " + c.Text})
+		return v.tolerate(runstate.Failure{Member: id, Reason: c.Reason, Text: "is not ready: " + c.Text})
 	}
 	return v.failNotReady(id, c.Reason, c.Text, done)
 }

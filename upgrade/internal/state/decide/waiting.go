@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -51,7 +52,7 @@ func (v *View) recordWait(wait *tracking.Waiting) Step {
 
 // storeWaitOfTurn stores in run why one of its turns is waiting. A lone turn uses Run.Waiting. Several turns each store
 // their own reason, or they would overwrite each other forever, and a member could miss that its restart was refused.
-func storeWaitOfTurn(run *tracking.Run, turn *tracking.Turn, wait *tracking.Waiting) {
+func storeWaitOfTurn(run *runstate.Run, turn *tracking.Turn, wait *tracking.Waiting) {
 	if len(run.Turns) > 1 {
 		turn.Waiting = wait
 		return

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
@@ -24,7 +25,7 @@ func (v *View) rollout() tracking.Rollout { return v.Run.Rules.Rollout }
 func (v *View) InWaves() bool { return v.rollout().Waves != "" }
 
 // wave returns the run's wave progress. It names the run even before the first wave, so that it can be stored.
-func (v *View) wave() tracking.Wave {
+func (v *View) wave() runstate.Wave {
 	wave := v.Run.Wave
 	wave.Of = v.Run.ID
 	return wave
@@ -32,7 +33,7 @@ func (v *View) wave() tracking.Wave {
 
 // endInWave counts one more accepted or failed turn in the current wave of r, if the run has waves. A wave is a batch
 // of members, and the next one begins when the count reaches its size.
-func (v *View) endInWave(r *tracking.Run) {
+func (v *View) endInWave(r *runstate.Run) {
 	if v.wave().Number > 0 {
 		r.Wave.Ended++
 	}
@@ -190,7 +191,7 @@ func (v *View) hasRoomForTurn(id string, maxTurns, newLines int) bool {
 
 // beginGrantBatch prepares run for the first grant of batch, which goes to the member first. It updates the version
 // history, and extends or begins a wave if necessary.
-func (v *View) beginGrantBatch(run *tracking.Run, first string, batch grantBatch) {
+func (v *View) beginGrantBatch(run *runstate.Run, first string, batch grantBatch) {
 	v.noteSharedVersion(run)
 
 	if batch.extendsCanary {
@@ -213,7 +214,7 @@ func (v *View) isDownInFleet(id string) bool {
 
 // noteSharedVersion adds the version that all participants run, if there is one, to the history of run, before a grant
 // changes that. A fleet does so only at the first grant of an upgrade: later, new machines may run any version.
-func (v *View) noteSharedVersion(run *tracking.Run) {
+func (v *View) noteSharedVersion(run *runstate.Run) {
 	firstGrant := noTurnGranted(run) && run.RetryOf == ""
 	if v.Fleet && !firstGrant {
 		return
@@ -222,7 +223,7 @@ func (v *View) noteSharedVersion(run *tracking.Run) {
 }
 
 // beginWave starts the next wave in run if the previous wave has ended. first is the member about to get a turn.
-func (v *View) beginWave(run *tracking.Run, first string, batch grantBatch) {
+func (v *View) beginWave(run *runstate.Run, first string, batch grantBatch) {
 	if v.rollout() == (tracking.Rollout{}) || len(run.Turns) > 0 {
 		return // the run has no waves, or a turn of the current wave is still active
 	}
@@ -250,7 +251,7 @@ func (v *View) beginWave(run *tracking.Run, first string, batch grantBatch) {
 }
 
 // logWaveStart adds the transcript line for run.Wave, which has just begun. isLeader is true for the leader's own wave.
-func (v *View) logWaveStart(run *tracking.Run, isLeader bool, batch grantBatch) {
+func (v *View) logWaveStart(run *runstate.Run, isLeader bool, batch grantBatch) {
 	wave := run.Wave
 	members := humanize.Count(min(wave.Size, batch.remaining), "member", "members")
 	switch {
@@ -263,7 +264,7 @@ func (v *View) logWaveStart(run *tracking.Run, isLeader bool, batch grantBatch) 
 }
 
 // grantTo adds a turn for member to run. wentEarlier of the run's total members have had their turns before it.
-func (v *View) grantTo(run *tracking.Run, member string, wentEarlier, total int) {
+func (v *View) grantTo(run *runstate.Run, member string, wentEarlier, total int) {
 	if v.Fleet {
 		v.noteGrant(&run.Fleet, v.runningVersion(member))
 	}
@@ -302,7 +303,7 @@ const (
 )
 
 // announce lists the first members of waiting in r.Wave.Next, so that in a large fleet they can poll for their grants.
-func (v View) announce(r *tracking.Run, waiting []string) {
+func (v View) announce(r *runstate.Run, waiting []string) {
 	if !v.Fleet || !v.InWaves() || len(v.Members) <= announceFrom {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
@@ -59,12 +60,12 @@ func (v *View) PlanWaves(rules tracking.Rules, due []string) *api.Waves {
 
 	skipped := func(id string) bool { return v.Fleet && !v.CanTakePart(id) }
 	due = slices.DeleteFunc(slices.Clone(due), skipped)
-	return v.forecast(rules, tracking.Wave{}, due)
+	return v.forecast(rules, runstate.Wave{}, due)
 }
 
 // forecast predicts the wave sizes, concurrency and remaining time of a run, for plans and the status. due lists the
 // remaining members, including those with an active turn.
-func (v *View) forecast(rules tracking.Rules, current tracking.Wave, due []string) *api.Waves {
+func (v *View) forecast(rules tracking.Rules, current runstate.Wave, due []string) *api.Waves {
 	settings := rules.Rollout
 	remaining := v.groupRemaining(due)
 	result := &api.Waves{Rollout: settings, Current: current.Number}
@@ -138,7 +139,7 @@ func (v *View) groupRemaining(due []string) remainingMembers {
 }
 
 // pastWaveSizes estimates the sizes of the waves before current. The result is never nil.
-func (v *View) pastWaveSizes(settings tracking.Rollout, current tracking.Wave) []int {
+func (v *View) pastWaveSizes(settings tracking.Rollout, current runstate.Wave) []int {
 	participants := len(v.Participants())
 
 	// Distribute the members whose turns were in those waves.
@@ -163,7 +164,7 @@ type wavePrediction struct {
 // predictWaves distributes the remaining members over the current wave and those that follow. At most concurrency turns
 // are active at a time.
 func (v *View) predictWaves(
-	settings tracking.Rollout, current tracking.Wave, remaining remainingMembers, concurrency int,
+	settings tracking.Rollout, current runstate.Wave, remaining remainingMembers, concurrency int,
 ) wavePrediction {
 	participants := len(v.Participants())
 	prediction := wavePrediction{largestGroup: 1}

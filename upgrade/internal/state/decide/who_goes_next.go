@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -26,7 +27,7 @@ func (v *View) Finished(member string) bool {
 
 // isFinished reports whether the member that wrote report has completed its turn in this run, or already runs the
 // target binary.
-func (v *View) isFinished(report tracking.Report) bool {
+func (v *View) isFinished(report runstate.Report) bool {
 	// The result of a turn counts only for the binary that it installed. If that was replaced since, the member
 	// reports so in another turn.
 	result := report.Last
@@ -157,7 +158,7 @@ func (v *View) timeWaitedAtGate(gate string) time.Duration {
 }
 
 // noTurnGranted reports whether no member has had a turn in r.
-func noTurnGranted(r *tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
+func noTurnGranted(r *runstate.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
 
 // byFitness sorts due, the members that await a turn, by the condition of their replicas. It keeps the order of those
 // with the same rank.

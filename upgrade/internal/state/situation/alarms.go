@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 // The values of api.Alarm.Source.
@@ -15,7 +16,7 @@ const (
 
 // MemberAlarms returns the alarms in a member's report: for the bake time of the version that it runs, and for a
 // damaged replica.
-func MemberAlarms(report *api.PeerReport) []api.Alarm {
+func MemberAlarms(report *peerapi.Report) []api.Alarm {
 	var alarms []api.Alarm
 
 	if bake := report.Bake; bake != nil && bake.Alarm != "" {

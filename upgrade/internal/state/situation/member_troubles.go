@@ -384,7 +384,7 @@ func distrusts(m api.StatusMember) bool {
 	if m.Reason == nil {
 		return false
 	}
-	refusal := api.RefuseArchive(&archive.Error{Reason: *m.Reason})
+	refusal := RefuseArchive(&archive.Error{Reason: *m.Reason})
 	return refusal.Kind == api.Untrusted
 }
 

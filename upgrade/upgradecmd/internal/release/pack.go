@@ -14,9 +14,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -144,7 +144,7 @@ func refusePack(err error) error {
 		return err
 	}
 
-	refusal := api.RefuseArchive(bad)
+	refusal := situation.RefuseArchive(bad)
 	switch {
 	case bad.Name == archive.ManifestName:
 		refusal.Remedy = "fix --product, --version, --counter or --expires"

@@ -19,8 +19,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/lazy"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -257,7 +257,7 @@ func probeErrorText(err error) string {
 // matchManifest compares the release's manifest with reported, which is how the binary name has answered the probe. It
 // returns an error if the product or version differs. It also records the binary's variant, and may complete or correct
 // the manifest.
-func (t *probe) matchManifest(name string, reported api.Answer) error {
+func (t *probe) matchManifest(name string, reported peerapi.Answer) error {
 	// The binary provides what the manifest lacks.
 	t.manifest.Product = cmp.Or(t.manifest.Product, reported.Product)
 	t.manifest.Version = cmp.Or(t.manifest.Version, reported.Version)
@@ -273,7 +273,7 @@ func (t *probe) matchManifest(name string, reported api.Answer) error {
 
 // matchVersion returns an error if the binary name has reported another version than the manifest's. If only a leading
 // "v" differs, it corrects the manifest instead.
-func (t *probe) matchVersion(name string, reported api.Answer) error {
+func (t *probe) matchVersion(name string, reported peerapi.Answer) error {
 	version := t.manifest.Version
 	if reported.Version == version {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
 func TestParseExpiry(t *testing.T) {
@@ -33,7 +33,7 @@ func TestParseExpiry(t *testing.T) {
 
 // A name that the binary reports is shell-quoted in the advice.
 func TestPackQuotesItsAdvice(t *testing.T) {
-	for want, a := range map[string]api.Answer{
+	for want, a := range map[string]peerapi.Answer{
 		`--version 1.1\$\(id\)`: {Product: "provd", Version: "1.1$(id)"}, `--product a\;b`: {Product: "a;b", Version: "1.1"},
 	} {
 		tried := probe{manifest: &archive.Manifest{Product: "provd", Version: "1.1"}}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -18,7 +19,7 @@ import (
 type writeFilter func(key, value string) bool
 
 func allWrites(_, _ string) bool     { return true }
-func writesOfRun(key, _ string) bool { return key == tracking.KeyRun }
+func writesOfRun(key, _ string) bool { return key == runstate.KeyRun }
 
 // filteredStore is a record that stays readable while some writes fail.
 type filteredStore struct {
@@ -120,7 +121,7 @@ func TestStatusShowsAnAlarmBeforeItIsStored(t *testing.T) {
 
 func TestResumeAcceptsAnAlarmBeforeItIsStored(t *testing.T) {
 	exceptResume := writeFilter(func(key, value string) bool {
-		return key == tracking.KeyRun && !strings.Contains(value, "run.resumed")
+		return key == runstate.KeyRun && !strings.Contains(value, "run.resumed")
 	})
 	for name, storedCrashes := range map[string]int{"no alarm is stored": 0, "an older alarm is stored": 2} {
 		t.Run(name, func(t *testing.T) {

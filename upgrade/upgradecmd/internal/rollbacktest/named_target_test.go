@@ -6,16 +6,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // defaultTargetUsers lists the work that makes 1.1.0 the previous binary again. last is the run that has replaced it.
-var defaultTargetUsers = map[string]func(p *enginetest.Proc, last tracking.Run) error{
-	"cleanup": func(p *enginetest.Proc, last tracking.Run) error { return p.Binaries.Prune(p.Ctx, last) },
-	"check of another rollback": func(p *enginetest.Proc, _ tracking.Run) error {
-		_, err := p.Orchestrator.Check(p.Ctx, upgrade.CheckOptions{Here: true, Rollback: "1.1.0"})
+var defaultTargetUsers = map[string]func(p *enginetest.Proc, last runstate.Run) error{
+	"cleanup": func(p *enginetest.Proc, last runstate.Run) error { return p.Binaries.Prune(p.Ctx, last) },
+	"check of another rollback": func(p *enginetest.Proc, _ runstate.Run) error {
+		_, err := p.Orchestrator.Check(p.Ctx, api.CheckOptions{Here: true, Rollback: "1.1.0"})
 		return err
 	},
 }
@@ -25,7 +26,7 @@ func TestNamedTargetIsInstalledAfterOtherWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			play(t, []layout{raft, fleet}, enginetest.App{}, func(s *scene) {
 				s.installBrokenFixes("1.2.0")
-				last := s.at("m1").Orchestrator.Snapshot().Run
+				last := s.at("m1").StoredRun(s.t)
 				s.want(0, "rollback --to 1.0.0 --watch=false")
 				s.want(0, "pause")
 				s.after(time.Minute)
@@ -60,10 +61,11 @@ func TestNamedTargetIsCheckedDuringACleanup(t *testing.T) {
 		s.installBrokenFixes("1.2.0")
 		p := s.at("m1")
 		done := make(chan error, 1)
-		cleanUp := func() { done <- p.Binaries.Prune(p.Ctx, p.Orchestrator.Snapshot().Run) }
+		last := p.StoredRun(s.t)
+		cleanUp := func() { done <- p.Binaries.Prune(p.Ctx, last) }
 		duringCheck.Store(&cleanUp)
 
-		report, err := p.Orchestrator.Check(p.Ctx, upgrade.CheckOptions{Here: true, Rollback: "1.0.0"})
+		report, err := p.Orchestrator.Check(p.Ctx, api.CheckOptions{Here: true, Rollback: "1.0.0"})
 		if err != nil || !report.Ready {
 			s.t.Fatalf("the check has failed: %+v, %v", report.Rollback, err)
 		}

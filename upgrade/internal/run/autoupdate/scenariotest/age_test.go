@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
@@ -208,7 +207,7 @@ func TestRunThatInstalledNothingLeavesTheDay(t *testing.T) {
 func TestRolledBackRunLeavesTheDay(t *testing.T) {
 	play(t, one, nil, func(t *testing.T, s *scene) {
 		s.begins(atOnce)
-		s.RollsBack("m1", upgrade.RollbackOptions{By: "jane"})
+		s.RollsBack("m1", api.RollbackOptions{By: "jane"})
 		s.site.Publish("1.1.1")
 		s.refresh()
 		s.after(5 * time.Minute)

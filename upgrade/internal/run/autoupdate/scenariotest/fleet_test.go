@@ -182,10 +182,10 @@ func TestCommandsDoNotWaitForTheFeed(t *testing.T) {
 				file, err := os.Open(zip[0])
 				s.must(nil, err)
 				defer file.Close()
-				s.must(b.Stage(s.Ctx, file, upgrade.StageOptions{Size: -1}))
+				s.must(b.Stage(s.Ctx, file, api.StageOptions{Size: -1}))
 			}},
-			{"check", func() { s.must(b.Check(s.Ctx, upgrade.CheckOptions{})) }},
-			{"plan", func() { s.must(b.Plan(s.Ctx, upgrade.CheckOptions{})) }},
+			{"check", func() { s.must(b.Check(s.Ctx, api.CheckOptions{})) }},
+			{"plan", func() { s.must(b.Plan(s.Ctx, api.CheckOptions{})) }},
 		} {
 			began := time.Now()
 			if c.do(); time.Since(began) > 2*time.Second {

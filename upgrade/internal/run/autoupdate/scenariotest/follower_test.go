@@ -376,7 +376,7 @@ func TestWindowAndAge(t *testing.T) {
 		if w := s.waits("1.1.0", "DailyLimit"); w.Until.Sub(began) != day+35*time.Minute {
 			t.Errorf("limited until %v", w.Until)
 		}
-		s.Must(s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}))
+		s.Must(s.At("m1").Commit(s.Ctx, api.CommitOptions{}))
 		s.after(5 * time.Minute)
 		s.waits("1.2.0", "UpToDate")
 	})
@@ -554,7 +554,7 @@ func TestRequiredRelease(t *testing.T) {
 		s.policy(atOnce)
 		s.after(poll)
 		s.waits("1.1.0", "AwaitsCommit")
-		s.Must(s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}))
+		s.Must(s.At("m1").Commit(s.Ctx, api.CommitOptions{}))
 		s.after(5 * time.Minute)
 		s.waits("1.2.0", "UpToDate")
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -47,7 +48,7 @@ func playBusy(t *testing.T, ids []string, busy string, edit func(*upgrade.Config
 	})
 }
 
-func (s *scene) run() tracking.Run {
+func (s *scene) run() runstate.Run {
 	r, err := s.At("m1").Record(s.Ctx)
 	s.Must(err)
 	return r
@@ -91,7 +92,7 @@ func TestObjectionPausesAnyOtherRun(t *testing.T) {
 					s.T.Fatal("auto install has resumed the run")
 				}
 				object(s) // so that resume still has a cause to overrule
-				s.Must(s.At("m2").Resume(s.Ctx, upgrade.PauseOptions{By: "jane"}))
+				s.Must(s.At("m2").Resume(s.Ctx, api.PauseOptions{By: "jane"}))
 				if r := s.Ends(); r.Status != tracking.Finished {
 					s.T.Fatal(r.FinalState)
 				}
@@ -103,7 +104,7 @@ func TestObjectionPausesAnyOtherRun(t *testing.T) {
 func TestObjectionStopsNoRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	playBusy(t, three, "m3", nil, func(s *scene, _ func()) {
-		_, err := s.At("m1").Rollback(s.Ctx, upgrade.RollbackOptions{By: "jane", Now: true})
+		_, err := s.At("m1").Rollback(s.Ctx, api.RollbackOptions{By: "jane", Now: true})
 		s.Must(err)
 		objections()["withdrawal"](s)
 		objections()["auto off"](s)
@@ -188,11 +189,11 @@ func TestLostRollbackBarsItsRelease(t *testing.T) {
 				restore := s.Backend.Backup()
 				s.Rest(3 * time.Minute)
 				s.Have("a 1.1.0, b 1.1.0")
-				s.must(s.At("a").Rollback(s.Ctx, upgrade.RollbackOptions{By: c.by}))
+				s.must(s.At("a").Rollback(s.Ctx, api.RollbackOptions{By: c.by}))
 				s.Ends(tracking.Finished)
 				restore()
 				s.Rest(time.Minute)
-				s.must(nil, s.At("a").Resume(s.Ctx, upgrade.PauseOptions{}))
+				s.must(nil, s.At("a").Resume(s.Ctx, api.PauseOptions{}))
 				s.Rest(poll)
 				s.Have("a 1.0.0, b 1.0.0")
 				if name == "automatic" && tiertest.Runs(t, tiertest.Proof) { // the only day with members running

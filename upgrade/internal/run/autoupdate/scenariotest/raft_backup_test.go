@@ -6,7 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // The backup predates both the upgrade and its rollback, so only the members' journals know of them.
@@ -22,7 +22,7 @@ func TestRestoredRaftBackupReinstallsNoRolledBackRelease(t *testing.T) {
 		s.site.Publish("1.1.0")
 		s.after(poll)
 		s.waits("1.1.0", reasons.UpToDate)
-		s.RollsBack("m1", upgrade.RollbackOptions{})
+		s.RollsBack("m1", api.RollbackOptions{})
 		s.Restore(backup)
 		s.after(poll + 10*time.Minute)
 		s.waits("1.0.0", reasons.TriedBefore)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -24,7 +25,7 @@ func stageFromFeed(f *fleetScene, how string) {
 	default:
 		f.must(feed.Fetch(f.Ctx, api.FetchOptions{By: "jane", Wait: true, Version: "1.1.0"}))
 	}
-	f.Until(func(r tracking.Run) bool { return r.Status == tracking.Staged })
+	f.Until(func(r runstate.Run) bool { return r.Status == tracking.Staged })
 }
 
 // stagedOnlyByName checks that 1.1.0 is not staged, and that it stays staged once an operator has requested it again.
@@ -57,13 +58,13 @@ func TestRestoredDownloadStagesNoRolledBackRelease(t *testing.T) {
 					stageFromFeed(f, how)
 					f.must(f.At("a").Start(f.Ctx, upgrade.StartOptions{}))
 				}
-				f.Until(func(r tracking.Run) bool { return r.Status == tracking.Finished })
+				f.Until(func(r runstate.Run) bool { return r.Status == tracking.Finished })
 				f.Rest(10 * time.Second)
-				f.must(f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{}))
+				f.must(f.At("a").Rollback(f.Ctx, api.RollbackOptions{}))
 				f.Ends(tracking.Finished)
 				(<-backup)()
 				f.Rest(time.Minute)
-				f.must(nil, f.At("a").Resume(f.Ctx, upgrade.PauseOptions{}))
+				f.must(nil, f.At("a").Resume(f.Ctx, api.PauseOptions{}))
 				stagedOnlyByName(f)
 			})
 		})
@@ -79,10 +80,10 @@ func TestDownloadThatMissedARollbackIsUnstaged(t *testing.T) {
 				stageFromFeed(f, how)
 				f.Rest(time.Second)
 				r, store := f.Run(), f.Backend.Handle().Record()
-				r.Fleet.Outcomes = []tracking.Outcome{{Version: "1.1.0", At: time.Now(), BackTo: "1.0.0"}}
+				r.Fleet.Outcomes = []runstate.Outcome{{Version: "1.1.0", At: time.Now(), BackTo: "1.0.0"}}
 				data, encodeErr := r.Encode()
-				_, rev, loadErr := store.Load(f.Ctx, tracking.KeyRun)
-				_, err := store.Swap(f.Ctx, tracking.KeyRun, rev, data)
+				_, rev, loadErr := store.Load(f.Ctx, runstate.KeyRun)
+				_, err := store.Swap(f.Ctx, runstate.KeyRun, rev, data)
 				f.must(nil, errors.Join(encodeErr, loadErr, err))
 				stagedOnlyByName(f)
 			})

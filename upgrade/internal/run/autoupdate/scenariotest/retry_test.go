@@ -282,7 +282,7 @@ func TestNoRetryAfterAnOperator(t *testing.T) {
 		"rollback": func(s *scene, w *world) {
 			s.begins(retrying)
 			w.outage()
-			s.RollsBack("m1", upgrade.RollbackOptions{By: "jane"})
+			s.RollsBack("m1", api.RollbackOptions{By: "jane"})
 		},
 		"put-back": func(s *scene, w *world) {
 			w.outages.Store(1)
@@ -294,7 +294,7 @@ func TestNoRetryAfterAnOperator(t *testing.T) {
 		"cancel": func(s *scene, w *world) {
 			w.outages.Store(1)
 			s.Once(enginetest.InState("m1", tracking.Rejoining), func() {
-				go s.At("m1").Unstage(s.Ctx, upgrade.UnstageOptions{By: "jane"})
+				go s.At("m1").Unstage(s.Ctx, api.UnstageOptions{By: "jane"})
 			})
 			s.begins(retrying)
 		},

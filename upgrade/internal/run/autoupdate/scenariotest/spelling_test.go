@@ -3,7 +3,7 @@ package scenariotest
 import (
 	"testing"
 
-	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // The binaries report a leading v that the feed does not have.
@@ -12,7 +12,7 @@ func TestLeadingV(t *testing.T) {
 		s.site.Prefix = "v"
 		s.begins(atOnce)
 		s.waits("v1.1.0", "UpToDate")
-		s.RollsBack("m1", upgrade.RollbackOptions{By: "jane"})
+		s.RollsBack("m1", api.RollbackOptions{By: "jane"})
 		s.nextDay(poll)
 		s.waits("1.0.0", "TriedBefore")
 	})

@@ -1,5 +1,0 @@
-//go:build !race
-
-package upgradetest
-
-const raceEnabled = false
