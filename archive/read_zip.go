@@ -71,7 +71,7 @@ func zipEntry(file *zip.File) (rawEntry, error) {
 
 	switch {
 	case mode&modeType != 0 && mode&modeType != wantType:
-		return rawEntry{}, refuse(SpecialFile, name, "is not a regular file or directory, or is both by name and mode")
+		return rawEntry{}, refuse(SpecialFile, name, "is a link, device or pipe, or its name and mode disagree")
 	case file.Flags&zipFlagEncrypted != 0:
 		return rawEntry{}, refuse(Encrypted, name, "is encrypted")
 	case file.Method != zip.Store && file.Method != zip.Deflate:

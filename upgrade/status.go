@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -31,6 +32,25 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	return o.statusOrStale(ctx, o.currentStatus)
 }
 
+// withoutOlderLibraries returns rollback without the targets that a request would refuse for their library versions.
+func (o *Orchestrator) withoutOlderLibraries(rollback api.StatusRollback) api.StatusRollback {
+	// A newer kept binary may never have had a turn here, so the journal knows only about the older ones.
+	saved := o.started.Journal.Now()
+	kept := o.binaries.OnDisk()
+	tooOld := func(version string) bool {
+		isKeptPredecessor := slices.Contains(kept, version) && isOlder(version, o.started.Identity.Version)
+		return isKeptPredecessor && guard.HasOlderLibrary(&saved, version)
+	}
+
+	rollback.ByName = slices.DeleteFunc(rollback.ByName, tooOld)
+	if tooOld(rollback.To) {
+		rollback.To = ""
+		rollback.Further = false
+		rollback.Members = []string{}
+	}
+	return rollback
+}
+
 // currentStatus builds the status from the record. It waits for as long as the store does.
 func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	view, err := o.observe(ctx)
@@ -41,7 +61,7 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	status := o.runStatus(&view)
 	o.addMembersToStatus(ctx, &view, &status, poll)
 
-	rollback := view.PossibleRollback()
+	rollback := o.withoutOlderLibraries(view.PossibleRollback())
 	rollback.Forward = view.LeadsForward(rollback.To)
 	status.Rollback = &rollback
 

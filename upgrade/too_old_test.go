@@ -18,12 +18,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-const installOldestFirst = "was built with a leaderlast older than 0.7.0; install a release built with 0.7.0 first"
+const installOldestFirst = "install a release built with 0.7.0 first"
 
 func wantTooOld(t *testing.T, err error, member string) {
 	t.Helper()
 	refusal := RefusedFor(t, err, reasons.EarlierVersion)
-	if refusal.Member != member || !strings.Contains(refusal.Message, installOldestFirst) {
+	if refusal.Member != member || !strings.Contains(refusal.Message+refusal.Remedy, installOldestFirst) {
 		t.Errorf("the refusal is about %q, want %q and what to install first: %v", refusal.Member, member, refusal)
 	}
 }
@@ -148,6 +148,7 @@ func TestTooOldBinaryIsRefused(t *testing.T) {
 		m.Rewrite(func(j *journal.Journal) {
 			*j = j.Closed()
 			j.Kept.Old = archive.DigestOf([]byte(previous))
+			j.Observers = nil
 		})
 		p := m.Boot()
 		defer p.End()
@@ -155,6 +156,9 @@ func TestTooOldBinaryIsRefused(t *testing.T) {
 		_, err := p.Rollback(t.Context(), api.RollbackOptions{})
 
 		wantTooOld(t, err, "m1")
+		if status, err := p.Status(t.Context()); err != nil || status.Rollback.To != "" {
+			t.Errorf("the status offers the rollback %+v, %v", status.Rollback, err)
+		}
 	})
 }
 

@@ -84,6 +84,10 @@ func TestCanaryRefusesTooOldMember(t *testing.T) {
 	c.run(upgradecmd.CodeFailed, c.nodes[0], "start", "--watch", "--endpoint", c.nodes[0].url)
 
 	wantSentThroughOldest(t, *c.status().FinalState, old)
-	c.allRun(0)
+	for id, info := range c.infos() {
+		if info.Version != versionName(0) {
+			t.Errorf("%s runs %s", id, info.Version)
+		}
+	}
 	c.lostNothing(t)
 }

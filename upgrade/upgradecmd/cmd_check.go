@@ -93,6 +93,7 @@ func requestReport[T any](ctx context.Context, s *session, args []string, doing 
 	s.onInterrupt("Nothing was changed.")
 
 	var c client
+	var before api.Status
 	opts := s.runOptions.ForCheck()
 	if len(args) == 0 {
 		c, err = s.connect(ctx)
@@ -100,15 +101,21 @@ func requestReport[T any](ctx context.Context, s *session, args []string, doing 
 			return report, "", err
 		}
 		opts.Probe = true // the staged archive is used, so its binary can be started to query its version
+
+		before, _ = c.Status(ctx) // ask reports why the server is unavailable
 	} else {
 		var upload *archiveFile
-		upload, c, _, err = s.openUpload(ctx, args[0])
+		upload, c, before, err = s.openUpload(ctx, args[0])
 		if err != nil {
 			return report, "", err
 		}
 		upload.Close() // only its head is sent
 		opts.Head = &upload.Head
 		file = cli.FileWord(args[0])
+	}
+
+	if err := refuseOldServer(&before); err != nil { // it would call itself ready
+		return report, "", err
 	}
 
 	s.reporter.Doing(doing)

@@ -10,7 +10,7 @@ import (
 )
 
 // startsWork reports whether the command would begin an upgrade, a restart or a drain on a server with the status
-// before. Commands that only read, or that stop or undo something, must work with any server.
+// before. Commands that show the state, or that stop or undo something, must work with any server.
 func (s *session) startsWork(before *api.Status) bool {
 	switch s.cmd.Name() {
 	case "stage", "latest", "restart", "drain":

@@ -16,6 +16,8 @@ func TestOldServer(t *testing.T) {
 	}{
 		{script: "cluster", line: "./provd-4.12.0.zip", oldMember: "m1", wantRefused: true},
 		{script: "cluster", line: "stage ./provd-4.12.0.zip", oldMember: "m1", wantRefused: true},
+		{script: "cluster", line: "check ./provd-4.12.0.zip", oldMember: "m1", wantRefused: true},
+		{script: "cluster-staged", line: "plan", oldMember: "m1", wantRefused: true},
 		{script: "cluster", line: "latest", oldMember: "m1", wantRefused: true},
 		{script: "cluster-staged", line: "start", oldMember: "m1", wantRefused: true},
 		{script: "cluster-retry", line: "retry", oldMember: "m1", wantRefused: true},

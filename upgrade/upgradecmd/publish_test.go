@@ -1,13 +1,17 @@
 package upgradecmd
 
 import (
+	"archive/zip"
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -159,6 +163,32 @@ func TestPublishAgain(t *testing.T) {
 	if left, _ := filepath.Glob("site/.*"); len(left) > 0 {
 		t.Error(left)
 	}
+}
+
+// Other tools do not put the checksums first, and may enclose the files in a folder.
+func TestPublishAnArchiveOfAnotherTool(t *testing.T) {
+	m := newMaintainer(t)
+	m.publish("1.0.0", "--new")
+	packed, err := zip.OpenReader("site/1.0.0/provd-1.0.0-all.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer packed.Close()
+
+	var other bytes.Buffer
+	w := zip.NewWriter(&other)
+	for _, file := range slices.Backward(packed.File) {
+		file.Name = "provd/" + file.Name
+		err = errors.Join(err, w.Copy(file))
+	}
+	if err := errors.Join(err, w.Close(), os.RemoveAll("site")); err != nil {
+		t.Fatal(err)
+	}
+	save(t, "other.zip", other.String())
+	save(t, "cut.zip", other.String()[:other.Len()/2])
+
+	m.expect(CodeRefused, "(Truncated)", "publish cut.zip K --new")
+	m.expect(0, "repacked", "publish other.zip K --new")
 }
 
 func TestPublishCounters(t *testing.T) {

@@ -46,12 +46,13 @@ func (p Machine) libraryVersion(context.Context) finding {
 		return finding{Result: omitted}
 	}
 
+	seen := "it was built with a leaderlast older than " + features.OldestLibrary
+	goBack := "To go back that far, install a release built with " + features.OldestLibrary + " first."
 	if p.rollsBack() {
-		return fails("The rollback target's library is too old.", features.InstallOldestFirst("it"),
-			"Install a fixed release. If that is not possible, put-back restores a kept binary on this machine.", "")
+		return fails("The rollback target's library is too old.", seen,
+			goBack+" If the server is down, put-back restores the previous binary.", "")
 	}
-	return fails("The new binary's library is too old.", features.InstallOldestFirst("it"),
-		"Build the release with a newer library.", "")
+	return fails("The new binary's library is too old.", seen, "Build the release with a newer library. "+goBack, "")
 }
 
 // nextUpgrade checks that the new binary could itself be upgraded later, as far as its probe shows.

@@ -225,7 +225,7 @@ func failingPrereqs() map[string]failing {
 			p.Release.Files = append(p.Release.Files, archive.File{Name: "bin/linux/amd64/provctl", Platform: p.Platform})
 			return p
 		}},
-		"library-version": {seen: "install a release built with 0.7.0 first", make: func(t *testing.T) Machine {
+		"library-version": {seen: "older than 0.7.0", make: func(t *testing.T) Machine {
 			p := healthyMachine(t)
 			p.Library = func() (string, bool) { return "", true }
 			return p

@@ -71,7 +71,7 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	case reversal.Withdrawn:
 		why = previous + " was withdrawn"
 	case reversal.OlderLibrary:
-		why = features.InstallOldestFirst(previous)
+		why = previous + " was built with a leaderlast older than " + features.OldestLibrary
 	case reversal.Unvouched:
 		why = "no hook confirms that " + previous + " can read " + unvouched
 	default: // the hook's objection, or "" if there is none

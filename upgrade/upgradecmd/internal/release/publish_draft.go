@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -60,10 +61,25 @@ func draft(ctx context.Context, s *Session, args []string) (d publish.Draft, r f
 	return d, r, nil
 }
 
-// isPacked reports whether the file is an archive that pack has made.
+// isPacked reports whether the file is the archive of a release, from any tool. A damaged archive counts, so that its
+// fault is named. One without checksums, such as an archive of GoReleaser, does not.
 func isPacked(name string) bool {
-	start, err := startOfFile(name)
-	return err == nil && isRelease(start)
+	file, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+
+	_, err = archive.ReadHead(file, info.Size())
+	var refusal *archive.Error
+	if errors.As(err, &refusal) {
+		return refusal.Reason != archive.NotAnArchive && refusal.Reason != archive.NoSums
+	}
+	return err == nil
 }
 
 // draftPacked fills in d, the release to publish, from the existing archive file name, which must match the flags. It
