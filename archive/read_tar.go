@@ -73,7 +73,8 @@ func readTar(r io.ReaderAt, size int64, do func(rawEntry) error) error {
 	return nil
 }
 
-// requireTar returns a refusal that names the type of the decompressed data in r, unless that begins like a tar archive.
+// requireTar returns a refusal that names the type of the decompressed data in r, unless that begins like a tar
+// archive.
 func requireTar(r *bufio.Reader) error {
 	start, err := r.Peek(sniffBytes)
 	if err != nil && err != io.EOF {
@@ -87,8 +88,8 @@ func requireTar(r *bufio.Reader) error {
 	return nil
 }
 
-// visitTarEntry passes a regular file or a directory to do, and then skips the rest of its content. It refuses any other
-// kind of entry.
+// visitTarEntry passes a regular file or a directory to do, and then skips the rest of its content. It refuses any
+// other kind of entry.
 func visitTarEntry(header *tar.Header, content io.Reader, do func(rawEntry) error) error {
 	raw := rawEntry{
 		name:    strings.Clone(header.Name), // it would otherwise keep all pax records in memory

@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// Library version 0.7.0 accepts only a narrow subset of zip and tar. It reads whatever Pack, Sign and Repack write, even
-// from an archive that it refuses. Its own Sign then writes the same bytes as the current one.
+// Library version 0.7.0 accepts only a narrow subset of zip and tar. It reads whatever Pack, Sign and Repack write,
+// even from an archive that it refuses. Its own Sign then writes the same bytes as the current one.
 func TestOldestLibraryReadsWhatIsWritten(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	verify := committest.BuildWith(t, t.TempDir(), committest.Oldest, "testdata/verify.go")

@@ -91,7 +91,8 @@ type Turn struct {
 	// if unknown.
 	Confirm time.Duration `json:"confirm,omitempty"`
 
-	// Waiting explains why this turn is not progressing. It replaces the run's wait while several members are upgrading.
+	// Waiting explains why this turn is not progressing. It replaces the run's wait while several members are
+	// upgrading.
 	Waiting *Waiting `json:"waiting,omitempty"`
 
 	// Zone is the member's availability zone at the time when the turn was granted.

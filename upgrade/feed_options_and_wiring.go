@@ -138,7 +138,8 @@ func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower
 // it commits the upgrade.
 func (o internalOperations) PeerEndBake(context.Context) error { return o.bake.End() }
 
-// PeerFeed returns this member's copy of the signed feed, for another member. If fresh is true, it polls the feed first.
+// PeerFeed returns this member's copy of the signed feed, for another member. If fresh is true, it polls the feed
+// first.
 func (o internalOperations) PeerFeed(ctx context.Context, fresh bool) (peerapi.SignedFeed, error) {
 	return o.feed.Signed(ctx, fresh)
 }

@@ -51,7 +51,8 @@ func (o *Orchestrator) admitStart(ctx context.Context, v decide.View, opt StartO
 			return false, err
 		}
 		if len(opt.Forget) > 0 { // a repeated request may exclude more members
-			return true, o.exclude(ctx, v, api.RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage})
+			exclusions := api.RetryOptions{By: opt.By, Forget: opt.Forget, AllowOutage: opt.AllowOutage}
+			return true, o.exclude(ctx, v, exclusions)
 		}
 		return true, nil
 

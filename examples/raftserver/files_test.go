@@ -18,7 +18,8 @@ import (
 // A form derives a realistic variant from a valid input, which is a text or the path of a folder.
 type form func(t testing.TB, good string) string
 
-// Files produced by people, editors, Windows, spreadsheets and archivers either work like the originals, or are refused.
+// Files produced by people, editors, Windows, spreadsheets and archivers either work like the originals, or are
+// refused.
 func TestFilesAsPeopleMakeThem(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	d := newFileFixture(t)

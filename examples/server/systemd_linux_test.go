@@ -170,8 +170,8 @@ func TestSystemdRollingRestart(t *testing.T) {
 	}
 }
 
-// The oldest library version hands over to the current one, and back. If a release fails, before or after it serves, the
-// previous binary keeps serving. The remaining process is always a child of systemd.
+// The oldest library version hands over to the current one, and back. If a release fails, before or after it serves,
+// the previous binary keeps serving. The remaining process is always a child of systemd.
 func TestSystemdEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()

@@ -17,7 +17,8 @@ func TooOld(library string) bool {
 	return !ok || order < 0
 }
 
-// InstallOldestFirst explains why something that is [TooOld] is refused. subject names it, as in "m3 runs 2.3.0, which".
+// InstallOldestFirst explains why something that is [TooOld] is refused. subject names it, as in "m3 runs 2.3.0,
+// which".
 func InstallOldestFirst(subject string) string {
 	return fmt.Sprintf("%s was built with a leaderlast older than %[2]s; install a release built with %[2]s first",
 		subject, OldestLibrary)

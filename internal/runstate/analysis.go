@@ -31,8 +31,8 @@ type RunAnalysis struct {
 	// and only another finding pauses the run again. A resume after the end of the run sets it too.
 	Held bool `json:"held,omitempty"`
 
-	// Accepted has the [tracking.Analysis.Findings] of earlier alarms that an operator has overruled, and AcceptedCrashes
-	// their highest [tracking.Analysis.Crashes].
+	// Accepted has the [tracking.Analysis.Findings] of earlier alarms that an operator has overruled, and
+	// AcceptedCrashes their highest [tracking.Analysis.Crashes].
 	Accepted        []string `json:"accepted,omitempty"`
 	AcceptedCrashes int      `json:"accepted_crashes,omitempty"`
 

@@ -213,8 +213,8 @@ type Run struct {
 	// Restart is the last rolling restart since this run began, or nil.
 	Restart *tracking.Restart `json:"rolling_restart,omitempty"`
 
-	// Superseded equals ID once a [tracking.Restart] with Installed has begun. The members need no longer run this run's
-	// version.
+	// Superseded equals ID once a [tracking.Restart] with Installed has begun. The members need no longer run this
+	// run's version.
 	Superseded string `json:"superseded,omitempty"`
 
 	// Lines counts all events of this run, including those that Log has dropped.

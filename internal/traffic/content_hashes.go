@@ -11,8 +11,8 @@ type Outline struct {
 	// The response may have more traits of these kinds, in a part that was not inspected.
 	HidesKeys, HidesValues, HidesType bool
 
-	// CutKey is the key in whose value this inspection was cut, or WholeBody. Traits has nothing that depends on how that
-	// value continues.
+	// CutKey is the key in whose value this inspection was cut, or WholeBody. Traits has nothing that depends on how
+	// that value continues.
 	CutKey Trait
 
 	// EmptyLists has the keys whose value is [], except in the elements of an array. WholeBody stands for the body.

@@ -62,8 +62,8 @@ type Upgrader interface {
 	// fails, it discards what it has read before returning.
 	Stage(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error)
 
-	// StageAndStart combines Stage and Start, for POST system/upgrade. In a cluster, it refuses before reading body. The
-	// server must not restart until the whole response has been sent. An Orchestrator ensures this by calling
+	// StageAndStart combines Stage and Start, for POST system/upgrade. In a cluster, it refuses before reading body.
+	// The server must not restart until the whole response has been sent. An Orchestrator ensures this by calling
 	// Config.Drain, or by waiting for GraceTime if there is no Drain.
 	StageAndStart(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error)
 

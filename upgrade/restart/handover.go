@@ -36,8 +36,8 @@ type HandOverConfig struct {
 	// [Sockets.Ready]. By default, the old process can still take over again until the new one calls [Sockets.Confirm].
 	Until Until
 
-	// ReadyTimeout limits the time from the start of the new process until it calls [Sockets.Ready]. If zero,
-	// one minute is used. With packages httpserver and daemon, it covers only the time until the server has started. The
+	// ReadyTimeout limits the time from the start of the new process until it calls [Sockets.Ready]. If zero, one
+	// minute is used. With packages httpserver and daemon, it covers only the time until the server has started. The
 	// warm-up that follows, until upgrade.Config.Ready passes, belongs to the trial.
 	ReadyTimeout time.Duration
 

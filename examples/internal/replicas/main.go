@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command replicas is a test server for a raft cluster with non-voters. It also compiles with the oldest library version.
-// It communicates with the test through files in its directory:
+// Command replicas is a test server for a raft cluster with non-voters. It also compiles with the oldest library
+// version. It communicates with the test through files in its directory:
 //
 //	hold       blocks Drain while it exists
 //	ill        names a version that fails the Ready hook

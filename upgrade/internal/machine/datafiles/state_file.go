@@ -29,7 +29,8 @@ type note struct {
 	Refused string `json:"refused,omitempty"`
 
 	// Trial is the ID of the run to which Copy and Uncopied apply. Uncopied is set if the trial proceeds without a
-	// copy. Copy is the path of a second copy, which library versions up to 0.7.0 stored for a previous binary of 0.2.0.
+	// copy. Copy is the path of a second copy, which library versions up to 0.7.0 stored for a previous binary of
+	// 0.2.0.
 	Trial    string `json:"trial,omitempty"`
 	Copy     string `json:"copy,omitempty"`
 	Uncopied bool   `json:"uncopied,omitempty"`

@@ -60,10 +60,10 @@
 //
 // # In the observation
 //
-// The accepted binary starts its own watchdog, since the trial's is a process of the previous binary. This watchdog exits
-// when the journal shows that the observation is over. If the server crashes, it counts that and execs the installed
-// binary, after a rollback if one is due. Outside a bake time, a clean exit is no crash. The watchdog kills a server
-// that has announced heartbeats and then sends none for ConfirmTimeout.
+// The accepted binary starts its own watchdog, since the trial's is a process of the previous binary. This watchdog
+// exits when the journal shows that the observation is over. If the server crashes, it counts that and execs the
+// installed binary, after a rollback if one is due. Outside a bake time, a clean exit is no crash. The watchdog kills a
+// server that has announced heartbeats and then sends none for ConfirmTimeout.
 //
 // If something else restarts the server, the watchdog is only a witness ([Config.Witness]). It holds no sockets, and
 // notes the exit for the next start (package crashlog), which could not otherwise tell a kill from exit status 0.

@@ -22,8 +22,8 @@ func MemberFeatures() []string {
 	}
 }
 
-// BinaryFeatures returns the features that a binary lists when it is probed. The list includes the ten strings for which
-// 0.7.0 searches a staged or kept binary that it has not probed, so that they are linked.
+// BinaryFeatures returns the features that a binary lists when it is probed. The list includes the ten strings for
+// which 0.7.0 searches a staged or kept binary that it has not probed, so that they are linked.
 func BinaryFeatures() []string {
 	return append(MemberFeatures(),
 		"args-sum", "data-copies", "output-trace", "socket-aliases", "optional-upgrades",

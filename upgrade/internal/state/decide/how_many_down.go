@@ -12,8 +12,8 @@ import (
 )
 
 // This file limits which members may be out of service together. At the admission gate, every active turn counts as
-// down, because its member is about to restart. At the pre-restart gate,
-// members with a permission to restart count as down, however healthy they still look.
+// down, because its member is about to restart. At the pre-restart gate, members with a permission to restart count as
+// down, however healthy they still look.
 
 // An outage lists the members that are out of service according to the membership and the reports, regardless of turns.
 type outage struct {

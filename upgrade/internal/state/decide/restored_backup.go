@@ -13,8 +13,8 @@ import (
 func (v *View) restored() bool { return v.Local.RunEndedInJournal && UnderWay(&v.Run) }
 
 // endRestored fails a run that reappeared from a backup, and drops any pending pause, cancellation or rollback. Any
-// member that notices does this, because the coordinator may be a new machine. The
-// message lists no versions, since the reports are as old as the run.
+// member that notices does this, because the coordinator may be a new machine. The message lists no versions, since the
+// reports are as old as the run.
 func (v *View) endRestored() Step {
 	run := v.Draft()
 	run.Status = tracking.Failed

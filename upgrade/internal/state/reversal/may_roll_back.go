@@ -91,7 +91,9 @@ func (o Occasion) obstacles() []Obstacle {
 		// The target was serving moments ago.
 		return []Obstacle{Disabled, Migrated, Unreadable, NoTarget}
 	case AfterAcceptance:
-		return []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, OlderLibrary, Noted, Unvouched, Unreadable, Unanswered}
+		return []Obstacle{
+			Disabled, NoTarget, Migrated, Barrier, Revoked, OlderLibrary, Noted, Unvouched, Unreadable, Unanswered,
+		}
 	case AfterRollback:
 		// The target has read this version's data before. But an operator has left it, perhaps for a good reason.
 		return []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, Noted, Withdrawn, Failed, Alarmed, DataRestored}
