@@ -7,8 +7,8 @@ import (
 // headerRollout acknowledges rollout options in the query.
 const headerRollout = "Upgrade-Rollout"
 
-// confirmRollout adds a header to rep if the query has rollout options, such as batch sizes. Without it, a client with
-// library version 0.7.0 assumes that the server has ignored them, and refuses the check or plan.
+// confirmRollout adds a header to rep if the query has rollout options, such as batch sizes. A client can then tell that
+// the server has not ignored them.
 func confirmRollout(c *call, rep reply) reply {
 	for _, o := range new(rollout.Options).Table() {
 		if o.InRollout() && c.r.URL.Query().Has(o.Param) {

@@ -83,7 +83,6 @@ func (k *Check) skipped() bool { return slices.Contains(k.c.Machine.Skip, preche
 func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor {
 	address, _ := k.c.Feed()
 	result := journal.Predecessor{
-		Passed:      []string{}, // 0.7.0 would take nil for an older library version
 		Feed:        address,
 		FeedBuiltIn: k.c.FeedBuiltIn,
 	}

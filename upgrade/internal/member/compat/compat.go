@@ -1,5 +1,5 @@
 // Package compat writes what only library version 0.7.0 reads. That version still served its own predecessors, and
-// takes a member or binary for one of them unless it finds these values. Nothing here is read by this version, so the
+// takes a member or binary for one of them unless it finds these values. This version needs none of them, so the
 // package can go once features.OldestLibrary has moved on.
 package compat
 
@@ -59,9 +59,19 @@ func Run(r *runstate.Run) {
 	}
 }
 
-// Journal completes the journal of a turn that begins. A new binary with 0.7.0 would otherwise copy the data again, and
-// hide the copies from this version.
-func Journal(j *journal.Journal) { j.KeepsCopies = true }
+// Journal completes the journal of a turn that begins.
+func Journal(j *journal.Journal) {
+	// A new binary with 0.7.0 would otherwise copy the data again, and hide the copies from this version.
+	j.KeepsCopies = true
+
+	// It expects this text while nothing is wrong.
+	j.Trouble = journal.ManualInstall
+
+	// It takes a missing list for a predecessor that cannot check the next upgrade.
+	if j.Predecessor.Passed == nil {
+		j.Predecessor.Passed = []string{}
+	}
+}
 
 // Plan completes a plan. The commands of 0.7.0 would otherwise warn of all that 0.6.0 lacks.
 func Plan(p *api.PlanReport) { p.OlderLibraries = []json.RawMessage{} }

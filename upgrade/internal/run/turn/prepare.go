@@ -110,7 +110,6 @@ func (t *Turn) claimInJournal(ctx context.Context, v *decide.View, prep *prepara
 		j.Run = v.Run.ID
 		j.Origin = v.Run.Origin
 		j.Attempt = prep.own.Attempt
-		j.Trouble = journal.ManualInstall
 
 		// Describe the running binary.
 		j.Old = archive.Digest(v.Local.Digest)
