@@ -97,6 +97,7 @@ func TestClusterStatus(t *testing.T) {
 			t.Error("nobody looked")
 		}
 		time.Sleep(time.Minute) // the last member has restarted and reported
+		synctest.Wait()
 		s = same(f)
 		if got := states(s); s.Status != "finished" || got != "m1 1.1.0 done, m2 1.1.0 done, m3 1.1.0 done" || s.Progress != (api.Progress{Done: 3, Total: 3}) {
 			t.Errorf("at last: %s, %s, %+v", s.Status, got, s.Progress)

@@ -1,7 +1,6 @@
 package upgrade_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -261,18 +260,6 @@ func TestRollbackNowRefused(t *testing.T) {
 			t.Errorf("%d steps after the end", now-before)
 		}
 	})
-}
-
-// unaware is the record as seen by binaries that do not know the field for a pending rollback.
-type unaware struct{ tracking.Store }
-
-func (u unaware) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
-	data, rev, err := u.Store.Load(ctx, key)
-	return bytes.Replace(data, []byte(`"back":{`), []byte(`"unknown":{`), 1), rev, err
-}
-
-func (u unaware) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	return u.Store.Swap(ctx, key, old, bytes.Replace(value, []byte(`"unknown":{`), []byte(`"back":{`), 1))
 }
 
 // Now also works on a standalone server.

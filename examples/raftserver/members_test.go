@@ -78,7 +78,7 @@ func TestWrongSettings(t *testing.T) {
 		"write 127.0.0.1:9111, or":       func(s *server) { s.listen = "9111" },
 		`m2 is not in the --member list`: func(s *server) { s.id = "m2" },
 		"--tls-cert":                     func(s *server) { s.cert = "" },
-		"no certificate in":              func(s *server) { s.cert = s.key },
+		"failed to find certificate":     func(s *server) { s.cert = s.key },
 		"write https://127.0.0.1:9":      func(s *server) { s.memberTexts = []string{"m1=127.0.0.1:9101,127.0.0.1:9111"} },
 	} {
 		s := &server{id: "m1", memberTexts: []string{"m1=127.0.0.1:9101,https://127.0.0.1:9111"},

@@ -36,9 +36,9 @@ func TestFlagsOfARun(t *testing.T) {
 		{"cluster-retry", []string{"retry"}, "retry?"},
 		{"cluster-retry", []string{"retry", "--forget", "m3", "--forget", "m4", "--skip-check", "dir-space", "--allow-outage"},
 			"retry?allow-outage=1&forget=m3&forget=m4&skip=dir-space"},
-		{"cluster-finished", []string{"rollback", "--yes"}, "rollback?"},
+		{"cluster-finished", []string{"rollback", "--yes"}, "rollback?to=4.11.2"},
 		{"cluster-finished", []string{"rollback", "--yes", "--forget", "m3", "--forget", "m4", "--skip-check", "dir-space", "--allow-outage"},
-			"rollback?allow-outage=1&forget=m3&forget=m4&skip=dir-space"},
+			"rollback?allow-outage=1&forget=m3&forget=m4&skip=dir-space&to=4.11.2"},
 		{"cluster-finished", []string{"commit", "--yes"}, "commit?"},
 		{"cluster-committed", []string{"commit"}, "commit?"}, // already committed
 		{"cluster-staged", []string{"start", "--allow-outage"}, "run?allow-outage=1"},

@@ -147,7 +147,7 @@ var rollbackClauses = []clause{
 			return err
 		}
 		if err := x.Replacer.Forget(ctx); !errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("Forget while something is prepared returned %v instead of fs.ErrExist", err)
+			return fmt.Errorf("while something is prepared, Forget returned %v instead of fs.ErrExist", err)
 		}
 		return x.Replacer.Restore(ctx)
 	}},

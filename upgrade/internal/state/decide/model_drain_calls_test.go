@@ -233,6 +233,7 @@ func (s *drainSearch) requestRun(v View, rollback bool, o *drainOutcome) (*runst
 		r.Archive = runstate.Archive{Version: previousVersion.String()}
 	} else {
 		r.Archive = runstate.Archive{Version: nextVersion.String(), Sums: "sums"}
+		r.Overrides = []string{api.CheckCanary} // the model has no trials
 	}
 
 	o.begins = true

@@ -78,6 +78,7 @@ func essentialRun(r runstate.Run) runstate.Run {
 	kept.Started = r.Started
 	kept.Boot = r.Boot
 	kept.Rules = r.Rules
+	kept.Overrides = r.Overrides
 	kept.Wave = r.Wave
 	kept.Forgotten = r.Forgotten
 	kept.Stalled = slices.Sorted(slices.Values(r.Stalled))
