@@ -140,7 +140,7 @@ func inProcess(t testing.TB, key archive.PrivateKey, members cluster.Membership)
 	return s, store
 }
 
-func TestLegacyUploadInACluster(t *testing.T) {
+func TestSingleStepUploadInACluster(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	key := newKey(t)

@@ -97,7 +97,7 @@ func TestContract(t *testing.T) {
 			s.staged()
 			s.running()
 			s.finished()
-			s.legacy()
+			s.singleStep()
 		})
 	}
 }
@@ -316,9 +316,9 @@ func (c *contract) finished() {
 	c.action("system/upgrade/exec").empty(t).ok(t, http.StatusNoContent)
 }
 
-// legacy uploads and starts in one request. The complete response must arrive before the restart, by which time the
+// singleStep uploads and starts in one request. The complete response must arrive before the restart, by which time the
 // connection must have been asked to close.
-func (c *contract) legacy() {
+func (c *contract) singleStep() {
 	t := c.t
 	t.Helper()
 	archive := packed(t, "1.3.0", 4, c.key, nil)

@@ -221,7 +221,7 @@ func twoVoters(result api.Result) func(*script) {
 			Fix: api.Fix{Text: "add a voter; or allow the outage (--allow-outage) if your clients can wait until each of them is back"},
 		}, api.Check{
 			ID: "members-own", Severity: api.Blocker, Result: api.NotRun, Title: "m2 runs its checks when the upgrade starts, before any member is changed.",
-			Seen: "m2 runs an older version of the library"})
+			Seen: "m2 does not answer"})
 		delete(s.Begin.Members, "m3")
 		s.Begin.Members["m2"]["unhealthy_since"] = nil
 	}
