@@ -5,7 +5,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // releasedMachine returns a machine whose image has the given version, built with a released commit.
@@ -39,7 +38,6 @@ func TestEarlier(t *testing.T) {
 
 // The oldest library version coordinates a rollback in which the others install the archive.
 func TestEarlierLeadsARollback(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newFleet(t, sharedPostgres(t).URL(), quick).grow(1)
 	first := f.members[0]

@@ -7,10 +7,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // A pageFake is an Upgrader whose status the test sets.
@@ -36,8 +39,61 @@ func (f *pageFake) show(s upgrade.Status) {
 		s.Schema, s.ObservedAt, s.Revision = api.StatusSchema, time.Now(), r.Rev+1
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.status = s
+		f.status = withDerivedFields(s)
 	})
+}
+
+// withDerivedFields returns s with the fields that a server derives from the others, unless they are set.
+func withDerivedFields(s upgrade.Status) upgrade.Status {
+	s.Members = slices.Clone(s.Members)
+	for i := range s.Members {
+		m := &s.Members[i]
+		switch {
+		case m.NotServing != "":
+		case situation.Restarting(m):
+			m.NotServing = reasons.NotBackYet
+		case !m.Healthy:
+			m.NotServing = reasons.MemberUnhealthy
+		}
+	}
+
+	if s.Alarms == nil {
+		s.Alarms = alarmsOf(&s)
+	}
+	if s.Rollback == nil {
+		s.Rollback = rollbackOf(&s)
+	}
+	return s
+}
+
+// alarmsOf returns the alarms of canary analysis and of the members in s.
+func alarmsOf(s *upgrade.Status) []api.Alarm {
+	var alarms []api.Alarm
+	if a := s.Analysis; a != nil && a.Alarm != "" {
+		alarms = append(alarms, api.Alarm{Source: situation.AlarmCanary, Version: a.Evidence.Version, Text: a.Alarm})
+	}
+	for _, m := range s.Members {
+		report := peerapi.Report{Member: m.ID, Version: m.Version, Bake: m.Bake, Damaged: m.Damaged}
+		alarms = append(alarms, situation.MemberAlarms(&report)...)
+	}
+	return alarms
+}
+
+// rollbackOf returns the rollback to the version that the run in s began with, or else to a member's previous version.
+func rollbackOf(s *upgrade.Status) *api.StatusRollback {
+	rollback := &api.StatusRollback{}
+	if s.Run != nil && s.Run.BackTo != nil {
+		rollback.To = *s.Run.BackTo
+	}
+	for _, m := range s.Members {
+		if rollback.To == "" && m.Previous != nil {
+			rollback.To = *m.Previous
+		}
+		if rollback.To != "" && m.Version != rollback.To {
+			rollback.Members = append(rollback.Members, m.ID)
+		}
+	}
+	return rollback
 }
 
 func (f *pageFake) Status(context.Context) (upgrade.Status, error) {
@@ -178,6 +234,10 @@ func pageStates() map[string]upgrade.Status {
 	migrating := none
 	migrating.Actions = []string{"stage"}
 	migrating.Fleet = &api.StatusFleet{Oldest: "1.2.0", Migration: "1.2.0", CatchingUp: []string{}}
+	migrating.Members = slices.Clone(none.Members)
+	for i := range migrating.Members {
+		migrating.Members[i].NotServing = reasons.Outdated
+	}
 	all["migrating"] = migrating
 
 	staged := base("staged", "start", "unstage")
@@ -251,7 +311,8 @@ func pageStates() map[string]upgrade.Status {
 
 	failed := base("failed", "retry", "rollback", "unstage")
 	failed.Run.BackTo, failed.Run.Result, failed.Run.Reason, failed.Run.FailedMember = some("1.0.0"), some("failed"), some("PutBack"), some("m3")
-	failed.FinalState = some("failed: 1.1.0 ended 3 times on m3, and 1.0.0 was put back there. Next: stage a release without that fault, of which the log of m3 may say more. Now: m1 1.0.0, m2 1.1.0, m3 1.0.0.")
+	failed.Run.Message = "1.1.0 ended 3 times on m3, and 1.0.0 was put back there"
+	failed.FinalState = some("failed: " + failed.Run.Message + ". Next: stage a release without that fault, of which the log of m3 may say more. Now: m1 1.0.0, m2 1.1.0, m3 1.0.0.")
 	failed.Progress.Done, failed.Versions = 1, map[string]int{"1.0.0": 2, "1.1.0": 1}
 	failed.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		m2.Version, m2.State = "1.1.0", "done"
