@@ -42,7 +42,7 @@ func TestFleetSimulation(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			out := simulateFleet(t, seed, nil)
 			if out.err != nil {
-				t.Errorf("%v\n%s\nsame setup, other events: go test ./upgrade/simtest -run TestFleetSimulation "+
+				t.Errorf("%v\n%s\nsame setup, other events: go test ./upgrade/internal/enginetest/simtest -run TestFleetSimulation "+
 					"-simtest.fleet=%d", out.err, out.log, seed)
 			}
 			for what, n := range out.seen {

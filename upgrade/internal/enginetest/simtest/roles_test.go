@@ -99,7 +99,7 @@ func simulateDefect(t *testing.T, seed uint64, seen map[string]int) {
 		out := simulateRoles(t, Sim{Seed: seed, Members: members}, d, "")
 		if out.err != nil {
 			t.Errorf("seed %d: %v\n%s\nagain: %s -simtest.roles=%[1]d", seed, out.err, out.log,
-				"go test ./upgrade/simtest -run 'TestRoleSimulation$'")
+				"go test ./upgrade/internal/enginetest/simtest -run 'TestRoleSimulation$'")
 		}
 		for what, n := range out.seen {
 			seen[what] += n

@@ -87,7 +87,8 @@ func simulate(t *testing.T, s Sim, seen map[string]int) {
 	t.Helper()
 	out := s.run(t)
 	if out.err != nil {
-		t.Errorf("seed %d: %v\n%s\nagain: go test ./upgrade/simtest -run TestSimulation -simtest.seed=%[1]d", s.Seed, out.err, out.log)
+		t.Errorf("seed %d: %v\n%s\nagain: "+
+			"go test ./upgrade/internal/enginetest/simtest -run TestSimulation -simtest.seed=%[1]d", s.Seed, out.err, out.log)
 	}
 	for what, n := range out.seen {
 		seen[what] += n

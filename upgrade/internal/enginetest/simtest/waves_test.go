@@ -77,7 +77,8 @@ func TestWaveSimulation(t *testing.T) {
 				simulate = (*waveJudge).inCluster
 			}
 			if out := simulate(&waveJudge{waveCase: c, seen: seen}, t, seed); out.err != nil {
-				t.Errorf("%v\n%s\nagain: go test ./upgrade/simtest -run TestWaveSimulation -simtest.waves=%d", out.err, out.log, seed)
+				t.Errorf("%v\n%s\nagain: "+
+					"go test ./upgrade/internal/enginetest/simtest -run TestWaveSimulation -simtest.waves=%d", out.err, out.log, seed)
 			}
 		})
 	}
