@@ -25,7 +25,8 @@ func readNewPassword(path string) (string, error) {
 	}
 
 	first, _, hasMoreLines := strings.Cut(text, "\n")
-	if strings.TrimSpace(first) == "" || hasMoreLines && strings.HasPrefix(first, "#") {
+	beginsWithComment := hasMoreLines && strings.HasPrefix(first, "#")
+	if strings.TrimSpace(first) == "" || beginsWithComment {
 		return "", cli.Usagef("the password in %s begins with a blank line or a comment: remove that line",
 			term.Clean(path))
 	}
