@@ -199,7 +199,7 @@ type DrainOptions struct {
 	// Note holds details about the request, such as the operator's reason.
 	Note tracking.Note
 
-	// Member is the ID of the member to drain. The default is the member that handles the request.
+	// Member is the ID of the member to drain. It is required over HTTP. An Orchestrator defaults to its own member.
 	Member string
 	// Skip lists the IDs of checks to skip, such as "busy" or "next-start".
 	Skip []string

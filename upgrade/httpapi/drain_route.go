@@ -25,6 +25,9 @@ func (h *Handler) drain(c *call) (reply, error) {
 	if err := h.options(c, &b); err != nil {
 		return reply{}, err
 	}
+	if b.Member == "" {
+		return reply{}, refuseUnnamedDrain()
+	}
 
 	err := h.c.Upgrader.Drain(c.r.Context(), api.DrainOptions{
 		By: c.by, Note: c.note, Member: b.Member, Skip: b.Skip, AllowOutage: b.AllowOutage,
@@ -42,11 +45,21 @@ func (h *Handler) drain(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
+// refuseUnnamedDrain returns the refusal of a drain without a member. No member can be the default: behind a load
+// balancer, every machine that asks would get the permission of the one that answers.
+func refuseUnnamedDrain() *api.Refusal {
+	return &api.Refusal{Kind: api.Invalid, Reason: ReasonBadRequest, Message: "the drain names no member",
+		Remedy: "Set member to the ID of the member that will be stopped; the status lists the IDs."}
+}
+
 // Drain asks once for permission to stop a member, and returns nil if it is given. Repeat the call after a refusal with
 // the reason DrainPending, or of kind Unavailable. It ignores o.By and o.Note.
 //
-// Set o.Member if the client has several servers, since the default is whichever of them responds.
+// o.Member is required, because the server that responds may be another machine.
 func (c *Client) Drain(ctx context.Context, o api.DrainOptions) error {
+	if o.Member == "" { // not every version of the server refuses this itself
+		return refuseUnnamedDrain()
+	}
 	if err := c.findLiveServer(ctx); err != nil {
 		return err
 	}

@@ -2,13 +2,17 @@ package httpapi_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // drainable is an Upgrader in which the drain of the member "slow" is pending, and any other succeeds.
@@ -28,7 +32,9 @@ func TestDrainRoute(t *testing.T) {
 		status                    int
 		call                      string
 	}{
-		{name: "no body", rights: "run", status: 204, call: `drain "" [] false "" false why`},
+		{name: "only a member", rights: "run", body: `{"member":"m2"}`, status: 204, call: `drain "m2" [] false "" false why`},
+		{name: "no body", rights: "run", status: 422},
+		{name: "no member", rights: "run", body: `{"member":"","withdraw":true}`, status: 422},
 		{name: "all options", rights: "run", status: 204, call: `drain "m2" [busy] true "none" true why`,
 			body: `{"member":"m2","skip":["busy"],"allow_outage":true,"follows":"none","withdraw":true}`},
 		{name: "pending", rights: "run", body: `{"member":"slow"}`, status: 429},
@@ -47,5 +53,22 @@ func TestDrainRoute(t *testing.T) {
 				t.Errorf("Retry-After is %q", r.Header.Get("Retry-After"))
 			}
 		})
+	}
+}
+
+func TestClientDrainNeedsAMember(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNoContent) // as 0.7.0 does, for itself
+	}))
+	defer server.Close()
+	client, err := httpapi.NewClient(httpapi.ClientConfig{Servers: []string{server.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var refusal *api.Refusal
+	err = client.Drain(t.Context(), api.DrainOptions{})
+	if !errors.As(err, &refusal) || refusal.Reason != httpapi.ReasonBadRequest {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }

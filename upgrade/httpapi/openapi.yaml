@@ -283,13 +283,15 @@ paths:
         - $ref: "#/components/parameters/Reason"
         - $ref: "#/components/parameters/LocalUser"
       requestBody:
+        required: true
         content:
           application/json:
             schema:
               type: object
               additionalProperties: false
+              required: [member]
               properties:
-                member: { type: string, description: The default is the member that answers }
+                member: { type: string, description: ID of the member that will be stopped }
                 skip: { type: array, items: { type: string }, description: IDs of checks }
                 allow_outage: { type: boolean }
                 follows: { type: string, description: "ID of a failed restart or drain that the caller has seen, or none" }

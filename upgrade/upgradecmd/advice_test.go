@@ -76,6 +76,7 @@ func paste(line string) error {
 	machine.Getenv = func(string) string { return "" }
 	machine.Signals = func() (<-chan os.Signal, func()) { return nil, func() {} }
 	machine.HungUp = nil
+	machine.Unread = nil
 	group := func() *cobra.Command {
 		return New(Config{Product: "provd", Endpoints: []string{"https://provd.invalid"}, machine: &machine,
 			Connect: func(context.Context, Target) (httpapi.ClientConfig, error) {

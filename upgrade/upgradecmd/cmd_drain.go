@@ -16,12 +16,19 @@ import (
 // withdrawTimeout is how long a drain that has timed out or was interrupted tries to undo its request.
 const withdrawTimeout = 5 * time.Second
 
+// needsMemberName refuses a drain that could reserve the absence of another machine than the one that will be stopped.
+const needsMemberName = "name the member to drain, as in \"drain m2\": through an endpoint, another machine may " +
+	"answer; status lists the names"
+
 func (t *tree) drain() *cobra.Command {
 	cmd := leaf("drain [MEMBER]", "Wait until a member may be stopped, for example for a reboot",
-		`Take a member out of service, after confirmation, and reserve its absence. The
-default is the member that this command reaches. It exits with 0 once the others
-can spare that member, so "drain --yes && reboot" is safe on all machines at
-once. Until then it waits, within --timeout, and says for whom.
+		`Take a member out of service, after confirmation, and reserve its absence. It
+exits with 0 once the others can spare that member, so "drain --yes && reboot"
+is safe on all machines at once. Until then it waits, within --timeout, and says
+for whom.
+
+Over the server's local socket, MEMBER defaults to that server. Through an
+endpoint it is required, because another machine may answer.
 
 A drained member fails its health route and does not lead, but serves until it
 is stopped. Other drains, restarts and upgrades wait until it has restarted and
@@ -40,14 +47,19 @@ func runDrain(ctx context.Context, s *session, args []string) error {
 		return usagef("drain takes one member at a time")
 	case len(args) == 1 && args[0] == "": // typically an unset variable
 		return usagef("the member's name is empty")
-	case len(args) == 0 && len(s.endpoints) > 1:
-		return usagef("name the member to drain: with several endpoints, the one that answers may be another machine")
+	case len(args) == 0 && !s.mayUseLocalSocket():
+		return usagef(needsMemberName)
 	}
 
 	c, before, err := s.begin(ctx, nil, "")
 	if err != nil {
 		return err
 	}
+	// Only the connection shows whether the application's default endpoint stands for a local socket.
+	if len(args) == 0 && !s.liveness.overSocket.Load() {
+		return usagef(needsMemberName)
+	}
+
 	opt := s.drainOptionsFor(args, &before)
 	d := &drain{s: s, c: c, opt: opt, before: before}
 	d.warn(&before)
@@ -69,9 +81,15 @@ func runDrain(ctx context.Context, s *session, args []string) error {
 	}
 
 	// Nothing may fail or take long from here on, because the reservation stands.
+	s.ignoreOutputFailure()
 	s.done("drained", name+" may be stopped now; its absence is reserved until it has restarted and is healthy",
 		map[string]any{"member": opt.Member})
 	return nil
+}
+
+// mayUseLocalSocket reports whether the command has only the application's one default endpoint.
+func (s *session) mayUseLocalSocket() bool {
+	return len(s.endpoints) <= 1 && slices.Equal(s.endpoints, endpointList(s.Endpoints))
 }
 
 // drainOptionsFor returns the request to drain the member named in args, or else the one that has responded.

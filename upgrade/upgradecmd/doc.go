@@ -32,6 +32,9 @@
 // With -o json, every error has a kind, a reason and a remedy, including Ctrl-C, an expired --timeout and invalid
 // arguments.
 //
+// If the reader of the output goes away, a command finishes its work and exits with its usual code. Only status ends
+// there, by SIGPIPE.
+//
 // Above 20 members, the output shows counts, and lists only members that are upgrading or have problems. --all lists
 // every member.
 //

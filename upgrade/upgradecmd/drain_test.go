@@ -19,12 +19,17 @@ import (
 // launch starts a command with --yes that sends its requests through transport, and does not wait for it.
 func (d *drill) launch(transport http.RoundTripper, line string) *running {
 	args := strings.Fields("upgrade --yes " + line)
-	return start(d.T, setup{args: args, single: true, config: func(c *Config) {
+	return start(d.T, setup{args: args, single: true, config: d.connectThrough(transport)})
+}
+
+// connectThrough returns a change of the configuration that sends all requests through transport.
+func (d *drill) connectThrough(transport http.RoundTripper) func(*Config) {
+	return func(c *Config) {
 		c.Product = "kvd"
 		c.Connect = func(_ context.Context, target Target) (httpapi.ClientConfig, error) {
 			return httpapi.ClientConfig{Servers: target.Endpoints, HTTP: &http.Client{Transport: transport}}, nil
 		}
-	}})
+	}
 }
 
 // ends waits for the command r, and fails the test unless it has that exit code and has printed each of texts.
@@ -75,12 +80,12 @@ func (l *losesReservation) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestDrainCommand(t *testing.T) {
-	enginetest.InBubble(t, "it drains the member that it reaches, and can be repeated", func(t *testing.T) {
+	enginetest.InBubble(t, "it drains the member, and can be repeated", func(t *testing.T) {
 		d := newDrill(t, adviceScene{})
 
-		d.shows(d.exits(CodeOK, "drain"), "m1 may be stopped now")
+		d.shows(d.exits(CodeOK, "drain m1"), "m1 may be stopped now")
 		first := d.lastRestart()
-		d.exits(CodeOK, "drain")
+		d.exits(CodeOK, "drain m1")
 
 		if r := d.lastRestart(); situation.Holder(r) != "m1" || r.ID != first.ID {
 			t.Errorf("%+v", r)
@@ -245,10 +250,48 @@ func TestDrainCommand(t *testing.T) {
 		})
 	}
 
-	t.Run("with several endpoints, the member must be named", func(t *testing.T) {
-		r := run(t, setup{args: []string{"upgrade", "drain", "--yes"}})
-		if r.code != CodeUsage || !strings.Contains(r.text(), "name the member") {
-			t.Error(r.text())
+	enginetest.InBubble(t, "a full disk under its output does not hide the reservation", func(t *testing.T) {
+		d := newDrill(t, adviceScene{})
+		r := &running{setup: setup{single: true, config: d.connectThrough(d)}}
+		root := r.root(t)
+		root.SetArgs(strings.Fields("upgrade drain m2 --yes"))
+		root.SetOut(failingWriter{})
+
+		err := root.ExecuteContext(t.Context())
+		if holder := situation.Holder(d.lastRestart()); err != nil || holder != "m2" {
+			t.Errorf("%v, and %q holds the reservation", err, holder)
 		}
 	})
+}
+
+func TestDrainThroughAnEndpointNeedsAName(t *testing.T) {
+	for name, c := range map[string]struct {
+		flags     string
+		variable  string
+		endpoints []string // the application's defaults
+	}{
+		"the flag":             {flags: "--endpoint http://m1"},
+		"the variable":         {variable: "http://m1"},
+		"one default":          {endpoints: []string{"http://m1"}},
+		"several defaults":     {endpoints: []string{"http://m1", "http://m2"}},
+		"the default, by flag": {endpoints: []string{"http://m1"}, flags: "--endpoint http://m1"},
+	} {
+		enginetest.InBubble(t, name, func(t *testing.T) {
+			d := newDrill(t, adviceScene{})
+			r := start(t, setup{
+				args: strings.Fields("upgrade drain --yes " + c.flags),
+				env:  map[string]string{"LEADERLAST_ENDPOINTS": c.variable},
+				config: func(config *Config) {
+					d.connectThrough(d)(config)
+					config.EnvPrefix = ""
+					config.Endpoints = c.endpoints
+				},
+			})
+
+			d.ends(r, CodeUsage, "name the member")
+			if begun := d.lastRestart(); begun != nil {
+				t.Errorf("%+v", begun)
+			}
+		})
+	}
 }

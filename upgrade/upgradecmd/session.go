@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"strings"
 	"sync"
@@ -40,6 +39,7 @@ type session struct {
 
 	mu             sync.Mutex
 	failed         error // the first error from writing to stdout
+	outputOptional bool  // the command succeeds even if failed is set
 	wroteDocument  bool
 	final          *api.Status // for the last JSON line
 	interruptLines []string    // printed after Ctrl-C or --timeout
@@ -63,6 +63,8 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		opts, optionsErr := t.options(cmd)
 		s := t.newSession(cmd, opts, watches)
 		ctx := cmp.Or(cmd.Context(), context.Background())
+		stopOutliving := s.outliveReader()
+		defer stopOutliving()
 
 		// Look for secrets first, so that no other message can repeat one.
 		if err := t.checkMisplacedSecrets(cmd, args); err != nil {
@@ -176,16 +178,6 @@ func (s *session) finish(ctx context.Context, err error) error {
 	return exit
 }
 
-// outputFailure returns an error if the command could not write its output, which makes the command fail.
-func (s *session) outputFailure() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.failed == nil {
-		return nil
-	}
-	return fmt.Errorf("write the result: %w", s.failed)
-}
-
 // print writes permanent lines to stdout, unless the output is JSON.
 func (s *session) print(lines ...string) {
 	if s.json || len(lines) == 0 {
@@ -227,15 +219,6 @@ func (s *session) encode(object any, indent string) {
 func (s *session) write(data []byte) {
 	if _, err := s.out.Write(data); err != nil {
 		s.fail(err)
-	}
-}
-
-// fail records the first output error, which finish reports.
-func (s *session) fail(err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.failed == nil {
-		s.failed = err
 	}
 }
 

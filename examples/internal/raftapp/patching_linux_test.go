@@ -44,6 +44,7 @@ func patchWithShell(t *testing.T) {
 
 			cmd := m.Command("sh", "-c", script)
 			cmd.Env = append(cmd.Env, "PATH="+m.Path("stand-ins")) // the real commands cannot be found
+			cmd.Env = append(cmd.Env, "MEMBER="+m.Label)
 			commands = append(commands, reboottest.Begin(c, cmd))
 		}
 		return commands
@@ -76,7 +77,8 @@ func patchWithAnsible(t *testing.T) {
 	c := newCluster(t, plain, shortTrial)
 	inventory := "[raftkvd]\n"
 	for _, m := range c.members {
-		inventory += fmt.Sprintf("%s ansible_connection=local ansible_become=false server_dir=%s\n", m.Label, m.Dir)
+		inventory += fmt.Sprintf("%s ansible_connection=local ansible_become=false server_dir=%s member=%s\n",
+			m.Label, m.Dir, m.Label)
 	}
 	inventory += "[raftkvd:vars]\nansible_python_interpreter={{ ansible_playbook_python }}\n"
 	controller.WriteFile("inventory", []byte(inventory), 0o644)
@@ -97,7 +99,7 @@ func expectOnlyKnownModules(t *testing.T, play string) {
 	}
 
 	known := []string{"ansible.builtin.apt", "ansible.builtin.command", "ansible.builtin.reboot"}
-	onlyDrains := regexp.MustCompile(`(?m)cmd: \./raftkvd upgrade drain[\w -]*$`).MatchString(play)
+	onlyDrains := regexp.MustCompile(`(?m)cmd: \./raftkvd upgrade drain \{\{ member \}\}[\w -]*$`).MatchString(play)
 	if !slices.Equal(used, known) || !onlyDrains {
 		t.Fatalf("the play uses %q; the test can only run %q, with drain as the command", used, known)
 	}

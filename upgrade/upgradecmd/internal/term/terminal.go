@@ -18,6 +18,7 @@ type Machine struct {
 	Terminal func(stream any) (width, height int, ok bool) // returns the size of a stream that is a terminal
 	Signals  func() (c <-chan os.Signal, stop func())      // subscribes to the signals that stop a command
 	HungUp   func() (c <-chan os.Signal, stop func())      // likewise to the loss of the terminal; may be nil
+	Unread   func() (c <-chan os.Signal, stop func())      // likewise to the loss of the output's reader; may be nil
 	Resized  func() (c <-chan os.Signal, stop func())
 	Loc      *time.Location
 }
@@ -29,6 +30,7 @@ func ThisMachine() Machine {
 		Terminal: terminalSize,
 		Signals:  func() (<-chan os.Signal, func()) { return notify(os.Interrupt, syscall.SIGTERM) },
 		HungUp:   notifyHangUp,
+		Unread:   func() (<-chan os.Signal, func()) { return notify(syscall.SIGPIPE) },
 		Resized:  func() (<-chan os.Signal, func()) { return notify(resizeSignals...) },
 		Loc:      time.Local,
 	}
