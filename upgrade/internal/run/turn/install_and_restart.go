@@ -147,6 +147,11 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 	t.announceCut(ctx, &v)
 	t.updateBaseline(&v)
 
+	// Any step since the last check may have hung. A server that may not restart any more must not be stopped.
+	if t.departure.Lease().Expired() {
+		return t.callOffExpiredRestart(ctx, &v, progress)
+	}
+
 	// An error of Stop matters only to a rollback that restores the data.
 	var stopErr error
 	if t.c.App.StopsFirst() {
@@ -179,7 +184,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 	return t.startInstalled(ctx, &v, progress, pendingRename)
 }
 
-// callOffExpiredRestart ends a restart whose permission has expired, because Stop took long or this process was frozen.
+// callOffExpiredRestart ends a restart whose permission has expired, because a step took long or this process froze.
 // The run may be over, so nothing is installed. It restarts a stopped application, or else gives the permission back.
 func (t *Turn) callOffExpiredRestart(ctx context.Context, v *decide.View, progress restartProgress) error {
 	if progress.stopped {
