@@ -17,6 +17,9 @@ import (
 // p was itself installed by a rollback.
 type RestoreFunc func(ctx context.Context, p binfile.Program, rollback bool) error
 
+// errNotRestored marks a rollback that has failed before the previous binary was back in place.
+var errNotRestored = errors.New("the rollback failed")
+
 // Withdraw immediately rolls back a binary on trial that knows it cannot start. If excused is set, the binary is not
 // recorded as failed. Withdraw returns only if the rollback fails or does not apply.
 func (s *Started) Withdraw(why journal.Failure, excused bool) error {
@@ -64,7 +67,7 @@ func (s *Started) restoreAndRestart(why journal.Failure) error {
 	}
 	if err != nil {
 		s.Watchdog.Over()
-		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.describeFailure(why), err)
+		return fmt.Errorf("upgrade: %s, and %w: %w", s.describeFailure(why), errNotRestored, err)
 	}
 
 	failure := s.describeFailure(why)
@@ -76,7 +79,9 @@ func (s *Started) restoreAndRestart(why journal.Failure) error {
 // sealAndRestore records the rollback in the journal, and then moves the previous binary back into place. If this
 // process dies in between, the next start completes the rollback.
 func (s *Started) sealAndRestore(why journal.Failure) error {
-	if err := s.Journal.Seal(func(j *journal.Journal) { j.BeginReturn(why) }); err != nil {
+	err := s.Journal.Seal(func(j *journal.Journal) { j.BeginReturn(why) })
+	sealedEarlier := errors.Is(err, journal.ErrRollingBack) // this is another attempt
+	if err != nil && !sealedEarlier {
 		return err
 	}
 	state := s.Journal.Now()

@@ -37,7 +37,7 @@ type trial struct {
 	survived bool      // this start has survived, and was removed from the count of short-lived starts
 	tallied  time.Time // the journal includes the unhealthy time up to this point
 
-	settled bool // the binary was confirmed, or its rollback failed
+	settled bool // the binary was confirmed, or its rollback has failed for good
 
 	failed error  // why the rollback failed; nil once reported
 	stuck  string // why a failed binary is left in place, as a phrase that follows the version
@@ -143,6 +143,13 @@ func (t *trial) fail(err error) {
 	defer t.mu.Unlock()
 	t.failed = err
 	t.settled = true
+}
+
+// noteFailedAttempt stores err for Failure to return, after an attempt to roll back that will be repeated.
+func (t *trial) noteFailedAttempt(err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.failed = err
 }
 
 // Failure returns and clears the error of a failed rollback, so that it is logged once.

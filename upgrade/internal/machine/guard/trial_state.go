@@ -6,8 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// OnTrial reports whether this binary has yet to be confirmed or rolled back. A failed attempt to roll back also ends
-// the trial.
+// OnTrial reports whether this binary has yet to be confirmed or rolled back. A rollback that has failed for good also
+// ends the trial.
 func (s *Started) OnTrial() bool {
 	confirmed := s.Journal.Now().Confirmed
 

@@ -1,9 +1,11 @@
 package guard
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
@@ -31,9 +33,7 @@ func (s *Started) watch(g journal.Guard) {
 			return
 
 		case why := <-s.Trial.rejected:
-			if err := s.rollBack(why); err != nil {
-				s.Trial.fail(err)
-			}
+			s.persistInRollback(why)
 			return
 
 		case <-survived.C:
@@ -85,10 +85,34 @@ func (s *Started) enforceDeadline(g journal.Guard) (over bool) {
 		s.excuseIsolation() // mark the binary as suspect, not failed: the database may really be down
 	}
 	why := found.failure.Reword("%s%s", found.failure.Why, found.advice)
-	if err := s.rollBack(why); err != nil {
-		s.Trial.fail(err)
-	}
+	s.persistInRollback(why)
 	return true
+}
+
+// persistInRollback rolls back the binary on trial, and repeats that for as long as the files cannot be restored. The
+// journal is sealed by then, so the trial can have no other end. It returns after any other failure, or at shutdown.
+func (s *Started) persistInRollback(why journal.Failure) {
+	for attempt := 0; ; attempt++ {
+		err := s.rollBack(why)
+		if err == nil {
+			return
+		}
+
+		sealed := s.Journal.Now().Phase == journal.PhaseReturning
+		if !sealed || !errors.Is(err, errNotRestored) {
+			s.Trial.fail(err)
+			return
+		}
+
+		s.Trial.noteFailedAttempt(err)
+		select {
+		case <-time.After(backoff.Delay(attempt, time.Second, time.Minute)):
+		case <-s.Trial.Over:
+			return
+		case <-s.Process.Gone:
+			return
+		}
+	}
 }
 
 // A diagnosis explains why a binary has missed its deadline. It is zero if the binary has not failed.
