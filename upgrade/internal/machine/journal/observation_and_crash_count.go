@@ -191,6 +191,8 @@ func (b Bake) Alarming() bool {
 
 // Fail records why the machine is rolling back an accepted binary.
 func (b *Bake) Fail(why string) {
+	b.blameLastCrashOnLeadership()
+
 	switch {
 	case b.Restored:
 		// A rollback has failed. End the observation, since the other members must not follow.
@@ -204,6 +206,18 @@ func (b *Bake) Fail(why string) {
 		b.Lapses = time.Time{}
 	}
 	b.Failed = why
+}
+
+// blameLastCrashOnLeadership records a failure as the leader, if the crash that has reached Limit was the first in that
+// role. A run waits for a second one before it rolls back all members, and this machine will not supply that.
+func (b *Bake) blameLastCrashOnLeadership() {
+	asLeader := &b.Leader
+	lastCrashAsLeader := b.Crashes >= b.Limit && asLeader.Leads && asLeader.Crashes > 0
+	alreadyFailed := asLeader.Failure != "" || asLeader.Crashes >= limits.MaxLeaderCrashes
+	if lastCrashAsLeader && !alreadyFailed {
+		crashes := humanize.Count(b.Crashes, "time", "times")
+		asLeader.Failure = "crashed " + crashes + " " + b.Period() + ", the last time as the leader"
+	}
 }
 
 // HasRemoved reports whether the machine has rolled back from version because that failed in its observation.
