@@ -26,7 +26,8 @@ import (
 //	F6  no slot is granted while a run is in progress
 //	F7  no turn, permission or slot is granted while the fleet is halted, or by a member that knows of lost commits
 //	F8  a finished run sets the target, which is not a faulty release
-//	F9  in the end each live member runs the target or correctly reports why not, and nothing is left over
+//	F9  in the end each live member runs the target or correctly reports why not, and nothing is left over; the
+//	    target may also be a release whose finished rollback the backend has lost
 //	F10 no member gets a turn to install a binary that is too old for the shared data
 //	F11 no swap lowers that limit
 
@@ -34,12 +35,20 @@ import (
 type watch struct {
 	losses int       // how often the backend has lost commits
 	lostAt time.Time // the time of the last loss
+
+	rollbacks     []runstate.Run // the rollbacks that have finished, as of their end
+	lostRollbacks []string       // the versions that those have left whose end was lost
 }
 
 // rewind notes that the record has reverted to run, and so knows nothing of later restarts.
 func (f *fleetSim) rewind(run runstate.Run) {
 	f.run, f.lostAt = run, time.Now()
 	f.losses++
+	for _, finished := range f.rollbacks {
+		if finished.Rev > run.Rev {
+			f.lostRollbacks = append(f.lostRollbacks, finished.From)
+		}
+	}
 	for _, s := range f.servers {
 		if t := run.Turn(s.id); t == nil || !inTrial(*t) {
 			s.owes = ""
@@ -85,6 +94,9 @@ func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
 		f.checkEnd(old, now)
 	}
 	f.run, p.knows = now, now.Rev
+	if f.onSwap != nil {
+		f.onSwap()
+	}
 	select {
 	case f.moved <- struct{}{}:
 	default:
@@ -190,6 +202,9 @@ func (f *fleetSim) checkEnd(old, now runstate.Run) {
 	switch now.Status {
 	case tracking.Finished:
 		f.seen["finished: "+now.Kind]++
+		if now.Kind == tracking.KindRollback {
+			f.rollbacks = append(f.rollbacks, now)
+		}
 		if s := f.owing(now); s != nil {
 			f.violate("F3: the run finishes, and the trial of %s has not ended", s.id)
 		}
@@ -246,11 +261,17 @@ func (f *fleetSim) settled() error {
 	return wrong
 }
 
+const staysAfterLostRollback = "a member stays away from a release whose rollback was lost"
+
 // onTarget returns nil if s runs the target, or has a reason not to that it states in its report.
 func (f *fleetSim) onTarget(s *server) error {
 	state, runs := f.run.Fleet, s.proc.version
 	to := cmp.Or(state.Target.Version, versions[0])
 	if runs == to || runs > to && f.losses > 0 { // the run that installed it may have been lost
+		return nil
+	}
+	if runs < to && slices.Contains(f.lostRollbacks, to) { // the members remember what the record has forgotten
+		f.seen[staysAfterLostRollback]++
 		return nil
 	}
 	value, _, err := f.backend.Handle().Record().Load(f.t.Context(), runstate.MemberKey(s.id))

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -142,14 +143,18 @@ func (f *fleetSim) outage(meanwhile func()) {
 func (f *fleetSim) failOver() {
 	restore, run := f.backend.Backup(), f.run
 	f.until(f.between(time.Second, 15*time.Second), func() {
-		if f.losses > 0 {
-			return
+		if f.losses == 0 {
+			f.loseCommits(restore, run)
 		}
-		f.outage(func() {
-			f.note("", "commits are lost")
-			restore()
-			f.rewind(run)
-		})
+	})
+}
+
+// loseCommits is an outage in which restore reverts the backend to the time at which it had run.
+func (f *fleetSim) loseCommits(restore func(), run runstate.Run) {
+	f.outage(func() {
+		f.note("", "commits are lost")
+		restore()
+		f.rewind(run)
 	})
 }
 

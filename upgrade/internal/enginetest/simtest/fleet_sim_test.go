@@ -56,6 +56,7 @@ type fleetSim struct {
 	bad     string        // the version that never gets ready; "" if all are good
 	slowest time.Duration // the maximum duration of a backend call
 	run     runstate.Run  // the run in the record
+	onSwap  func()        // called after each write of the run; may be nil
 
 	fleetFaults
 	fleetOperator

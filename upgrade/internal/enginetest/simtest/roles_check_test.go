@@ -23,6 +23,8 @@ const (
 	startLimit = 3 // the default of upgrade.Config
 )
 
+const heldByEarlierAlarm = "a retry is held by an alarm from before its start"
+
 type roleChecks struct {
 	servedAt  time.Time // when a request succeeded last
 	swappedAt time.Time // when the run changed last
@@ -134,6 +136,7 @@ func (r *roleSim) wanted(run runstate.Run) string {
 		alarm := run.Analyzed()
 		failedBetweenRuns := r.defect != noDefect && !back && alarm.Alarm != "" && !alarm.AlarmAt.After(run.Started)
 		if w.calm && run.Wish == tracking.Pause && failedBetweenRuns { // that alarm holds the retry
+			w.seen[heldByEarlierAlarm]++
 			return "rollback now"
 		}
 		return ""

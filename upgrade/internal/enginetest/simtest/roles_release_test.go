@@ -63,8 +63,8 @@ type roleSim struct {
 
 // simulateRoles runs s with a release that has the defect d. Only machines and the network fail: members neither
 // join nor leave, and there is one operator, who acts only while the cluster serves. Unless electAt is empty, the
-// first member is elected when its turn reaches that state.
-func simulateRoles(t *testing.T, s Sim, d *defect, electAt tracking.State) outcome {
+// first member is elected when its turn reaches that state. The functions in adjust change the world after that.
+func simulateRoles(t *testing.T, s Sim, d *defect, electAt tracking.State, adjust ...func(*world)) outcome {
 	r := &roleSim{
 		defect: d, electAt: electAt,
 		meters: map[string]*traffic.Meter{}, hung: map[*process]time.Time{}, doomed: map[*process]bool{},
@@ -79,6 +79,9 @@ func simulateRoles(t *testing.T, s Sim, d *defect, electAt tracking.State) outco
 		w.kinds = slices.DeleteFunc(w.kinds, func(f fault) bool { return !slices.Contains(machineFaults, f.name) })
 		w.onSwap, w.onStep, w.operatorCommand = r.swapped, r.strike, r.wanted
 		r.request()
+		for _, change := range adjust {
+			change(w)
+		}
 	})
 }
 

@@ -78,23 +78,16 @@ func TestRoleSimulation(t *testing.T) {
 	}
 }
 
-// In this seed, a run fails while an upgraded member leads. That leader then raises the alarm, which holds the retry.
-func TestSimulatedAlarmBetweenTwoRuns(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	simulateDefect(t, 1186762851, map[string]int{})
-}
-
-// In this seed, a slow member prepares its binary for a revoked turn, while a request on it begins the next run.
-func TestSimulatedRetryBesideStaleLoop(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
-	simulateDefect(t, 265811177, map[string]int{})
+// defectOf returns the defect and the number of members that seed chooses.
+func defectOf(seed uint64) (d *defect, members int) {
+	n := uint64(len(defects))
+	return defects[seed%n], []int{3, 3, 5, 4}[seed/n%4]
 }
 
 // simulateDefect runs the simulation of the defect that seed chooses, and counts what has happened.
 func simulateDefect(t *testing.T, seed uint64, seen map[string]int) {
 	t.Helper()
-	n := uint64(len(defects))
-	d, members := defects[seed%n], []int{3, 3, 5, 4}[seed/n%4]
+	d, members := defectOf(seed)
 	t.Run(fmt.Sprintf("%s/%d members", d.name, members), func(t *testing.T) {
 		out := simulateRoles(t, Sim{Seed: seed, Members: members}, d, "")
 		if out.err != nil {

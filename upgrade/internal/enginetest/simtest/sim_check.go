@@ -39,6 +39,8 @@ func newRecord() record {
 
 const restartLease = 30 * time.Second // the default of upgrade.Config
 
+const preparesFromOlderView = "a member prepares after it has read of the end of its turn"
+
 // checkCall reports a violated invariant if a simulated process makes the call o without being entitled to it: for
 // example, if it prepares a binary outside its turn, or stops the application without permission to restart. Each
 // message begins with the invariant's number.
@@ -60,6 +62,9 @@ func (w *world) checkCall(o *op) {
 		// The process may have read a newer record between its decision and this call. Its next write then conflicts.
 		if !p.sawClaim {
 			w.violate("4: %s prepares and has not claimed a turn: %+v", p.name, w.run.Turn(m.name))
+		}
+		if !p.hasClaimed() {
+			w.seen[preparesFromOlderView]++
 		}
 		p.sawClaim = p.hasClaimed()
 	case "stop":
@@ -170,11 +175,14 @@ func (w *world) sawMembers(ctx context.Context, p *process, all []cluster.Member
 
 // loaded records the run that p has read from the store, so that later checks know what p acted on.
 func (w *world) loaded(ctx context.Context, p *process, key string, value []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if ctx.Value(caller{}) == nil {
+		p.own.readAt[key] = time.Now()
+	}
 	if key != runstate.KeyRun {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	r, err := w.run, error(nil)
 	if !bytes.Equal(value, w.rawRun) {
 		r, err = runstate.DecodeRun(value)
@@ -253,6 +261,9 @@ func (w *world) swapped(p *process, key string, value []byte, err error) {
 	default:
 		if key != runstate.MemberKey(p.m.name) {
 			w.violate("10: %s writes %s", p.name, key)
+		}
+		if p.m.reportedAt.Before(p.m.rolledBackAt) {
+			p.m.reportedAt = time.Now()
 		}
 	}
 }

@@ -57,6 +57,7 @@ type machine struct {
 
 	trial        trial
 	rolledBackAt time.Time // the time of its last local rollback
+	reportedAt   time.Time // the time of its first report since then
 
 	beforeCommit  string   // the version installed before the last call of Commit
 	everInstalled []string // all versions that were installed here
@@ -186,7 +187,7 @@ func (m *machine) boot() {
 	m.boots++
 	p := &process{
 		m: m, name: fmt.Sprintf("%s#%d", m.name, m.boots), version: version, digest: string(archive.DigestOf([]byte(script(version)))),
-		gone: make(chan struct{}), ended: make(chan struct{}),
+		gone: make(chan struct{}), ended: make(chan struct{}), own: loopView{readAt: map[string]time.Time{}},
 	}
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
 	booting := true

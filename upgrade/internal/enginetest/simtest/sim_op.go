@@ -21,7 +21,8 @@ type op struct {
 	by          string // the entry function of the calling goroutine
 	seq         int
 	notBefore   time.Time
-	delayChosen bool // notBefore has been set
+	delayChosen bool    // notBefore has been set
+	scripted    verdict // the verdict that a scenario demands, unless it is pass
 	grant       chan verdict
 }
 

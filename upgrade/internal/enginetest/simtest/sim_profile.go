@@ -17,6 +17,8 @@ type faultProfile struct {
 	transferMode  string // how leadership transfers misbehave: "refused", "elsewhere", "ignored" or ""
 	afterDrain    string // the event to inject right after a drain: "cancel", "lead" or ""
 	abandons      bool   // runs are cancelled while a binary is on trial
+
+	promptSupervisor bool // no start is delayed for long
 }
 
 // A fault is a failure or an operator's action that the simulation can inject.
@@ -96,6 +98,9 @@ func (w *world) lateness(o *op) time.Duration {
 
 // chooseVerdict decides whether the call o succeeds, fails or kills its process. It may inject another fault first.
 func (w *world) chooseVerdict(o *op) verdict {
+	if o.scripted != pass {
+		return o.scripted
+	}
 	onRecord := o.what == "load" || o.what == "swap" || o.what == "wait"
 	if onRecord && w.cluster.Elect != nil && !w.quorate(o.p) {
 		return failBefore
@@ -160,7 +165,7 @@ func (w *world) quorate(p *process) bool {
 // long.
 func (w *world) superviseLocked(m *machine) {
 	after := w.between(5*time.Millisecond, 3*time.Second)
-	if !w.calm && w.chance(0.1) {
+	if !w.calm && !w.promptSupervisor && w.chance(0.1) {
 		after = pick(w, []time.Duration{30 * time.Second, 2 * time.Minute, 24 * time.Hour})
 		w.log.add(m.name, "its supervisor starts it after %v only", after)
 	}

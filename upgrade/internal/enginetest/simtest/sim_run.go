@@ -22,6 +22,8 @@ var statusTransitions = map[tracking.Status][]tracking.Status{
 	tracking.Failed:   {tracking.None, tracking.Staging, tracking.Working},
 }
 
+const lateTakeover = "a member takes over after it has seen another leader"
+
 // checkSwap checks that p's change of the run from old to now is a legal transition. The simulation calls it for every
 // write of the run. Run.Boot identifies the coordinating process, and Run.Takeover counts how often that has changed.
 func (w *world) checkSwap(p *process, old, now runstate.Run) {
@@ -34,6 +36,9 @@ func (w *world) checkSwap(p *process, old, now runstate.Run) {
 	}
 	if now.Boot != old.Boot && (now.Boot != p.boot || !p.mayCoordinate()) {
 		w.violate("10: %s, which does not lead, lets %q coordinate", p.name, now.Boot)
+	}
+	if now.Boot != old.Boot && !p.leads() {
+		w.seen[lateTakeover]++
 	}
 	// A rollback is created as finished if the cancelled upgrade has left nothing to undo.
 	untouched := !same && old.GoesBack() && now.Phase == "untouched" && now.Status == tracking.Finished
@@ -150,6 +155,10 @@ func (w *world) checkEnded(p *process, now runstate.Run) {
 		for _, m := range p.members {
 			mach := w.machines[string(m.ID)]
 			if mach == nil || mach.boots == 0 || mach.justRolledBack() {
+				continue
+			}
+			if !p.knowsOfRollback(mach) {
+				w.seen[endsWithoutNews]++
 				continue
 			}
 			is := mach.name + " " + mach.installed()

@@ -3,6 +3,7 @@ package simtest
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/runstate"
@@ -15,6 +16,8 @@ type loopView struct {
 	run     runstate.Run
 	members []cluster.Member
 	led     bool // a member list that was read after run named this process as the leader
+
+	readAt map[string]time.Time // when it last read each key of the record
 }
 
 // mayCoordinate reports whether p has seen itself as the leader since its control loop read the run. A background task,

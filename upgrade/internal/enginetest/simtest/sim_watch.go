@@ -39,3 +39,16 @@ func (w *world) rollbackUnreported(r runstate.Run, member string) bool {
 	w.seen["a run goes on without news of a rollback"]++
 	return true
 }
+
+const endsWithoutNews = "a run fails before the news of a rollback"
+
+// knowsOfRollback reports whether the control loop of p can know of the last local rollback of m, if there was one. For
+// that, the restored binary must have written its report, and p must have read it.
+func (p *process) knowsOfRollback(m *machine) bool {
+	if m.rolledBackAt.IsZero() || m == p.m {
+		return true
+	}
+
+	reported := !m.reportedAt.Before(m.rolledBackAt)
+	return reported && p.own.readAt[runstate.MemberKey(m.name)].After(m.reportedAt)
+}

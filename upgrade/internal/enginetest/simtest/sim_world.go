@@ -43,6 +43,7 @@ type world struct {
 
 	onSwap          func(p *process, now runstate.Run) // called for each write of the run; may be nil
 	onStep          func()                             // called before each step; may be nil
+	onCall          func(*op)                          // may delay a new call, or script its verdict; may be nil
 	operatorCommand func(runstate.Run) string          // chooses the operator's next command
 
 	faultProfile
@@ -192,6 +193,9 @@ func (w *world) step() (wait time.Duration, done bool) {
 	for _, o := range w.ops {
 		if !o.delayChosen {
 			o.delayChosen, o.notBefore = true, now.Add(w.lateness(o))
+			if w.onCall != nil {
+				w.onCall(o)
+			}
 		}
 		if o.notBefore.After(now) {
 			next = earlier(next, o.notBefore)

@@ -51,19 +51,6 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// In this seed, an upgrade starts while a cancelled release is still on trial. That release then fails, so the later
-// rollback must not be expected to return to it.
-func TestSimulatedRollbackSkipsFailedTrial(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	simulate(t, Sim{Seed: 128536391}, map[string]int{})
-}
-
-// In this seed, leadership moves while the old leader's control loop writes the run, and another task notices that first.
-func TestSimulatedTakeoverDuringLeaderChange(t *testing.T) {
-	tiertest.Need(t, tiertest.CI)
-	simulate(t, Sim{Seed: 1798922349548565695}, map[string]int{})
-}
-
 func TestSoak(t *testing.T) {
 	if *soakFlag == 0 {
 		t.Skip("runs for as long as -simtest.soak says")
