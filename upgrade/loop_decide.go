@@ -89,17 +89,11 @@ func (o *Orchestrator) askMembers(ctx context.Context, v *decide.View, step deci
 	// voters are not shutting down.
 	witnesses, transfer := v.Witnesses(step)
 	if len(witnesses) > 0 {
+		v.Local.FailedLeaders = o.successor.FailedVersions()
 		o.progress.Confirm(ctx, v, witnesses, o.successor.Question(*v, transfer))
 		step = decide.Next(*v)
 	} else if voters := v.ReliedOn(step); len(voters) > 0 {
 		o.progress.CountStopping(ctx, v, voters)
-		step = decide.Next(*v)
-	}
-
-	// In a rolling restart too, the quorum must not rely on a stalled voter.
-	restartWitnesses := v.RestartWitnesses(step)
-	if len(restartWitnesses) > 0 {
-		o.progress.Confirm(ctx, v, restartWitnesses, peer.Question{})
 		step = decide.Next(*v)
 	}
 	return step

@@ -158,12 +158,13 @@ func (p *Checker) isDue(interval time.Duration) bool {
 // replies do not confirm their progress, each with the reason. Those that are shutting down are marked down in v.
 func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
 	v.Local.Unconfirmed = map[string]string{}
-	v.Local.Restart.Replies = map[string]runstate.Report{}
+	v.Local.Replies = map[string]runstate.Report{}
 
 	for _, reply := range p.ask(ctx, witnesses, q) {
 		id := string(reply.Member.ID)
 		if reply.Err == nil {
-			v.Local.Restart.Replies[id] = runstate.Report{Boot: reply.Boot, Standing: reply.Standing}
+			v.Local.Replies[id] = reply.Report()
+			v.Local.FailedLeaders = append(v.Local.FailedLeaders, reply.Failed...)
 		}
 
 		// In a rolling restart, members do not keep their reports current.

@@ -120,7 +120,7 @@ func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) (failed bool)
 
 // stepDownOrRollBack transfers leadership from this hanging member to one of successors. The binary may only be
 // catching up, so it is rolled back only if the transfer fails.
-func (m *Monitor) stepDownOrRollBack(ctx context.Context, members []cluster.Member, successors []cluster.MemberID) {
+func (m *Monitor) stepDownOrRollBack(ctx context.Context, members []cluster.Member, successors []string) {
 	why := whyHangs + " as the leader"
 	m.c.Log.Warn("this binary gives up leadership in its trial", "which", why)
 	err := m.stepDown(ctx, members, successors)

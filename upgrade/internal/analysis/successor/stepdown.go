@@ -136,7 +136,7 @@ func (m *Monitor) rollbackBarred(ctx context.Context) bool {
 // reports that such a voter has rejected a log entry that this member has applied, which rules out a rollback.
 func (m *Monitor) oldVoters(
 	ctx context.Context, members []cluster.Member, question peer.Question,
-) (fit []cluster.MemberID, diverged bool) {
+) (fit []string, diverged bool) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
 
@@ -149,7 +149,7 @@ func (m *Monitor) oldVoters(
 		if hasDiverged(reply.Rejections, own) {
 			diverged = true
 		} else if reply.Standing.Damaged == "" && !reply.Standing.Stalled {
-			fit = append(fit, reply.Member.ID)
+			fit = append(fit, string(reply.Member.ID))
 		}
 	}
 	return fit, diverged
@@ -166,15 +166,20 @@ func hasDiverged(voter, own *replica.Rejections) bool {
 }
 
 // stepDown transfers leadership to one of successors, preferably the first.
-func (m *Monitor) stepDown(ctx context.Context, members []cluster.Member, successors []cluster.MemberID) error {
+func (m *Monitor) stepDown(ctx context.Context, members []cluster.Member, successors []string) error {
 	ctx, cancel := wait.Within(ctx, stepDownTimeout)
 	defer cancel()
+	return Transfer(ctx, m.c.Cluster, members, successors[0], successors)
+}
 
-	// Keep the backend from choosing any other member.
+// Transfer asks the backend to transfer leadership to the member named to. A backend may fall back to another healthy
+// voter, so Transfer keeps it from choosing any of members that is not among allowed.
+func Transfer(ctx context.Context, backend cluster.Membership, members []cluster.Member, to string,
+	allowed []string) error {
 	for _, member := range members {
-		if !slices.Contains(successors, member.ID) && string(member.ID) != m.c.Self {
+		if member.ID != backend.Self() && !slices.Contains(allowed, string(member.ID)) {
 			ctx = cluster.Ignore(ctx, member.ID)
 		}
 	}
-	return m.c.Cluster.TransferLeadership(ctx, successors[0])
+	return backend.TransferLeadership(ctx, cluster.MemberID(to))
 }

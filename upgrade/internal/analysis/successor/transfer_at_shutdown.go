@@ -3,10 +3,10 @@ package successor
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -14,7 +14,7 @@ import (
 // Resign transfers the leadership of this member, which is shutting down, and so saves the others an election. replies
 // are the other voters' answers to a question about their progress.
 func (m *Monitor) Resign(ctx context.Context, members []cluster.Member, replies []peer.Reply) {
-	fit := m.fitSuccessors(replies)
+	fit := m.nextLeaders(replies)
 	if len(fit) == 0 {
 		m.c.Log.Info("stopping without a leadership transfer, because no other voter is fit to lead")
 		return
@@ -34,28 +34,19 @@ func (m *Monitor) Resign(ctx context.Context, members []cluster.Member, replies 
 	}
 }
 
-// fitSuccessors returns the voters that may take over leadership outside a turn, given their replies to a question about
-// their progress. Those with this member's version come first, because another version may never have led.
-func (m *Monitor) fitSuccessors(replies []peer.Reply) []cluster.MemberID {
-	run := m.c.LastRun()
-	failed := m.FailedVersions()
-	for _, reply := range replies {
-		failed = append(failed, reply.Failed...)
-	}
+// nextLeaders returns the voters that may take over leadership outside a turn, given their replies to a question about
+// their progress.
+func (m *Monitor) nextLeaders(replies []peer.Reply) []string {
+	v := decide.View{Self: m.c.Self, Run: m.c.LastRun(), Reports: map[string]runstate.Report{}}
+	v.Local.Version = m.c.Started.Identity.Version
+	v.Local.FailedLeaders = m.FailedVersions()
+	v.Local.Replies = v.Reports
 
-	var sameVersion, others []cluster.MemberID
 	for _, reply := range replies {
-		intact := reply.Err == nil && reply.Standing.Damaged == "" && !reply.Standing.Stalled
-		badLeader := slices.Contains(failed, reply.Version) || decide.FailedAsLeader(&run, reply.Version)
-		if !intact || badLeader || decide.HasTurn(&run, string(reply.Member.ID)) {
-			continue
-		}
-
-		if reply.Version == m.c.Started.Identity.Version {
-			sameVersion = append(sameVersion, reply.Member.ID)
-		} else {
-			others = append(others, reply.Member.ID)
-		}
+		reply.Member.Healthy = reply.Err == nil
+		v.Members = append(v.Members, reply.Member)
+		v.Reports[string(reply.Member.ID)] = reply.Report()
+		v.Local.FailedLeaders = append(v.Local.FailedLeaders, reply.Failed...)
 	}
-	return append(sameVersion, others...)
+	return v.NextLeaders()
 }

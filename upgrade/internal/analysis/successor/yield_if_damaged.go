@@ -49,7 +49,7 @@ func (m *Monitor) yieldToUndamaged(ctx context.Context, members []cluster.Member
 	asking, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
 	replies := m.c.Peers.Question(asking, peer.Voters(members), peer.Question{Progress: true})
-	fit := m.fitSuccessors(replies)
+	fit := m.nextLeaders(replies)
 	if len(fit) == 0 {
 		return false
 	}

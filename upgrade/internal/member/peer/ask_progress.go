@@ -67,6 +67,11 @@ type Reply struct {
 	Err    error          `json:"-"` // why there is no answer
 }
 
+// Report returns the facts of r that the record otherwise has in the member's report.
+func (r *Reply) Report() runstate.Report {
+	return runstate.Report{Boot: r.Boot, Version: r.Version, Standing: r.Standing}
+}
+
 // Stopping reports whether the member has refused the question because it is shutting down.
 func (r *Reply) Stopping() bool {
 	var no *api.Refusal

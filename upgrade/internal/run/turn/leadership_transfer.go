@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/backoff"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/successor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -48,11 +48,10 @@ func (s *transferState) recordAttempt(err error) {
 // TransferLeadership asks the backend to transfer leadership to the member named to, and records the attempt for
 // backoff. It does not rely on the result, because the next observation shows which member leads.
 func (t *Turn) TransferLeadership(ctx context.Context, v *decide.View, to string) error {
-	ctx = t.ignoreUnfitLeaders(ctx, v)
 	limited, cancel := context.WithTimeoutCause(ctx, transferTimeout, fmt.Errorf("not done within %v", transferTimeout))
 	defer cancel()
 	began := time.Now()
-	err := t.Cluster.TransferLeadership(limited, cluster.MemberID(to))
+	err := successor.Transfer(limited, t.Cluster, v.Members, to, v.NextLeaders())
 	if ctx.Err() != nil {
 		return err
 	}
@@ -68,16 +67,4 @@ func (t *Turn) TransferLeadership(ctx context.Context, v *decide.View, to string
 		t.Log.Info("transferred leadership", "to", to, "took", took)
 	}
 	return nil
-}
-
-// ignoreUnfitLeaders returns a context that rules out, as the next leader, the other members that may not be applying
-// the replicated log or whose data may be corrupt. A backend may otherwise fall back to any healthy voter.
-func (t *Turn) ignoreUnfitLeaders(ctx context.Context, v *decide.View) context.Context {
-	for _, member := range v.Members {
-		id := string(member.ID)
-		if id != t.Self && v.UnfitToLead(id) {
-			ctx = cluster.Ignore(ctx, member.ID)
-		}
-	}
-	return ctx
 }

@@ -21,7 +21,7 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 	v.Local.LeaseExpired = t.departure.Lease().Expired()
 
 	own := *v.Run.Turn(t.Self)
-	if v.Local.LeaseExpired || v.MustTransferLeadership(own) {
+	if v.Local.LeaseExpired || v.MustTransferLeadership() {
 		return v.ReturnPermission(own), nil
 	}
 	return decide.Step{}, nil

@@ -19,7 +19,16 @@ func (v *View) standing(id string) runstate.Standing {
 	if id == v.Self {
 		return v.Local.Standing
 	}
-	return StandingIn(v.Reports[id])
+	return StandingIn(v.currentReport(id))
+}
+
+// currentReport returns the report of a member. A cluster keeps those current only during a run, so in a rolling
+// restart or drain only the member's reply counts.
+func (v *View) currentReport(id string) runstate.Report {
+	if v.Run.Restart.InProgress() && !UnderWay(&v.Run) && !v.Fleet {
+		return v.Local.Replies[id]
+	}
+	return v.Reports[id]
 }
 
 // StandingIn returns the replica's condition (such as stalled or damaged) from the report r, or the zero value if an
@@ -43,9 +52,16 @@ func (v *View) stalled(id string) bool { return v.standing(id).Stalled }
 // Witnesses returns the other members that must confirm that they are applying the log before step is taken. transfer
 // reports whether step leads to a leadership transfer.
 func (v *View) Witnesses(step Step) (members []cluster.Member, transfer bool) {
+	if v.Fleet {
+		return nil, false
+	}
+	if v.restartReliesOnVoters(&step) {
+		return v.ableWitnesses(&v.Run, nil, true), false
+	}
+
 	// step.Run is the run as the step would write it.
 	replacesRun := step.Do == ActSwap && step.Run.ID != v.Run.ID
-	if v.Fleet || v.Run.Status != tracking.Working || replacesRun {
+	if v.Run.Status != tracking.Working || replacesRun {
 		return nil, false
 	}
 
@@ -68,6 +84,22 @@ func (v *View) Witnesses(step Step) (members []cluster.Member, transfer bool) {
 	return v.ableWitnesses(&step.Run, accepted, reliesOnVoters), transfer
 }
 
+// restartReliesOnVoters reports whether step transfers leadership, grants a turn or permits a restart, as a part of a
+// rolling restart or drain.
+func (v *View) restartReliesOnVoters(step *Step) bool {
+	if step.Do == ActTransferLeadership {
+		return v.Run.Turn(v.Self) == nil
+	}
+	if step.Do != ActRestartSwap {
+		return false
+	}
+
+	before := v.Run.Restart.Turn
+	after := step.Run.Restart.Turn
+	grants := before == nil && after != nil
+	return grants || (!Permitted(before) && Permitted(after))
+}
+
 // ableWitnesses returns the members to ask before a step writes next as the run: those in accepted and, if the step
 // relies on voters, the voters without a turn. Only a healthy member with a recent library can answer.
 func (v *View) ableWitnesses(next *runstate.Run, accepted []string, reliesOnVoters bool) (members []cluster.Member) {
@@ -76,7 +108,7 @@ func (v *View) ableWitnesses(next *runstate.Run, accepted []string, reliesOnVote
 		if id == v.Self || !member.Healthy {
 			continue
 		}
-		reliedOn := reliesOnVoters && member.Voter && next.Turn(id) == nil
+		reliedOn := reliesOnVoters && member.Voter && !HasTurn(next, id)
 		isWitness := reliedOn || slices.Contains(accepted, id)
 		if isWitness && !v.LibraryTooOld(id) {
 			members = append(members, member)
@@ -219,11 +251,4 @@ func unconfirmedWait(member, why string) *tracking.Waiting {
 // restartOrRollBack returns the advice for an operator whose upgrade is blocked by the stalled member id.
 func restartOrRollBack(id string) string {
 	return "look at the log of " + id + "; restart it, and the upgrade continues; or roll back"
-}
-
-// UnfitToLead reports whether leadership must not be transferred to a member. That is so if it is not known to be
-// applying the replicated log, or its data may be corrupt.
-func (v *View) UnfitToLead(id string) bool {
-	damaged := v.standing(id).Damaged != "" && !v.differsByRollback(id)
-	return damaged || v.lagReason(id) != ""
 }

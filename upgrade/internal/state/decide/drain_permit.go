@@ -268,5 +268,5 @@ func (v *View) currentBoot(member string) string {
 	case v.Fleet:
 		return v.Reports[member].Boot
 	}
-	return v.Local.Restart.Replies[member].Boot
+	return v.Local.Replies[member].Boot
 }

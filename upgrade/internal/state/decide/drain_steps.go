@@ -36,16 +36,16 @@ func (v *View) ownDrain(t tracking.Turn) Step {
 		return v.revokeRestart()
 	case restarted:
 		return v.afterRestart(t)
-	case v.mustTransfer(v.Self):
-		return v.transferInRestart(t)
+	case v.MustTransferLeadership():
+		return v.attemptTransfer(v.reportWait)
 	}
-	return v.reportWait(t, nil)
+	return v.reportWait(nil)
 }
 
-// awaitLoadBalancers returns the local member's step in its turn t of a drain, between the first failure of its health
+// awaitLoadBalancers returns the local member's step in its turn of a drain, between the first failure of its health
 // route and the end of HealthDelay.
-func (v *View) awaitLoadBalancers(t tracking.Turn) Step {
-	step := v.reportWait(t, &tracking.Waiting{
+func (v *View) awaitLoadBalancers() Step {
+	step := v.reportWait(&tracking.Waiting{
 		Reason:  reasons.Drained,
 		Member:  v.Self,
 		Message: v.Self + " fails its health route, and waits for load balancers to notice (HealthDelay)",

@@ -103,7 +103,7 @@ func (v *View) preRestartGate(turn tracking.Turn) Step {
 		if wait := v.waitOf(turn.Member); wait != nil && wait.Reason == reasons.HandOverRefused {
 			return Step{Wait: v.nextTurnDeadline()}
 		}
-		if !v.mayRestartAsLeader(turn) {
+		if v.MustTransferLeadership() {
 			return v.recordWait(&tracking.Waiting{
 				Gate:    GatePreRestart,
 				Reason:  reasons.LeaderGoesLast,
@@ -126,25 +126,6 @@ func (v *View) preRestartGate(turn tracking.Turn) Step {
 		next.Answer = next.Asked // this is the permission
 		next.To = ""
 	})
-}
-
-// mayRestartAsLeader reports whether the member of turn may restart without transferring leadership, because the
-// backend does not support that or there is no other voter. Only the leader itself knows, so the result is false on
-// other members.
-func (v *View) mayRestartAsLeader(turn tracking.Turn) bool {
-	if turn.Member != v.Self {
-		return false
-	}
-
-	// A fleet's leader waits neither for an unreachable successor nor for skipped members.
-	if v.Fleet {
-		return v.Local.TransferUnsupported || len(v.successors(v.Self)) == 0
-	}
-
-	// Any other leader restarts only after all other members.
-	isOtherVoter := func(m cluster.Member) bool { return m.Voter && string(m.ID) != v.Self }
-	cannotTransfer := v.Local.TransferUnsupported || !slices.ContainsFunc(v.Members, isOtherVoter)
-	return cannotTransfer && v.othersDone(v.Self)
 }
 
 // reportOverdue is how long after MinHealthy a member may take to report that it is still healthy.

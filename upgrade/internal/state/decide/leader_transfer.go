@@ -1,18 +1,14 @@
 package decide
 
 import (
-	"fmt"
-
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The leader's turn has these steps:
+// In a run, the leader's turn has these steps:
 //
 //  1. The leader prepares the new binary.
-//  2. It writes its successor into its turn: a healthy voter, preferably an upgraded one.
+//  2. It writes its successor into its turn: see next_leader.go.
 //  3. It asks the backend to transfer leadership, and does not trust the answer. It waits until it sees that it no
 //     longer leads, and that another member has taken over in the record.
 //  4. It waits until the leader's trial and the snapshot trial are over (Turn.LeaderTrial), if there are any.
@@ -22,14 +18,53 @@ import (
 // turn takes the same steps. If the backend cannot transfer leadership (errors.ErrUnsupported), or there is no other
 // voter, the leader restarts as the leader, after all others, and the transcript notes that.
 
-// MustTransferLeadership reports whether the local member must transfer leadership before it restarts. A standalone
-// server need not, nor does a leader that goes last and cannot transfer leadership.
-func (v *View) MustTransferLeadership(t tracking.Turn) bool {
-	return v.Leads() && !v.Standalone() && !v.mayRestartAsLeader(t)
+// MustTransferLeadership reports whether the local member must transfer leadership before it stops, in a turn of any
+// kind.
+func (v *View) MustTransferLeadership() bool {
+	if !v.Leads() || v.Standalone() {
+		return false
+	}
+
+	// A fleet's leader waits neither for an unreachable successor nor for skipped members.
+	if v.Fleet {
+		return !v.Local.TransferUnsupported && len(v.NextLeaders()) > 0
+	}
+
+	// A leader that cannot transfer leadership takes its turn in a run only after all other members.
+	canTransfer := !v.Local.TransferUnsupported && !v.HasNoSecondVoter()
+	return canTransfer || (v.Run.Turn(v.Self) != nil && !v.othersDone(v.Self))
 }
 
-// transferLeadership returns the leader's next step in transferring leadership: it records a successor in its turn,
-// requests the transfer, or waits. At this point the new binary is prepared, and clients are not drained.
+// attemptTransfer returns the step that transfers leadership, in a turn of any kind, or the wait for the next attempt.
+// record returns the step that writes a wait to that turn.
+func (v *View) attemptTransfer(record func(*tracking.Waiting) Step) Step {
+	retryIn := v.Local.TransferRetryIn
+	candidates := v.NextLeaders()
+	wait := &tracking.Waiting{Reason: reasons.HandOverRefused, Member: v.Self}
+
+	switch {
+	case len(candidates) == 0:
+		wait.Message = v.Self + " is the leader, and no other healthy voter can take over"
+		wait.Do = "bring another voter back, repair it, or roll it back if its release has failed; " +
+			"this then continues automatically"
+	case retryIn == 0: // each attempt tries the next candidate
+		return Step{Do: ActTransferLeadership, To: candidates[v.Local.TransferAttempts%len(candidates)]}
+	case v.Local.TransferError == "":
+		return Step{Wait: retryIn}
+	default:
+		wait.Message = v.Self + " is the leader, and could not transfer leadership: " + v.Local.TransferError
+		wait.Do = "nothing; it retries, with another member if there is one"
+	}
+
+	step := record(wait)
+	if step.Do == ActNothing {
+		step.Wait = Soonest(step.Wait, retryIn)
+	}
+	return step
+}
+
+// transferLeadership returns the leader's next step in transferring leadership in a run: it records a successor in its
+// turn, requests the transfer, or waits. At this point the new binary is prepared, and clients are not drained.
 func (v *View) transferLeadership(turn tracking.Turn) Step {
 	if v.Local.TransferUnsupported {
 		// This member became the leader during its turn, and the backend cannot transfer leadership.
@@ -47,21 +82,12 @@ func (v *View) transferLeadership(turn tracking.Turn) Step {
 		return Step{} // Coordinate takes the next step
 	}
 
-	candidates := v.successors(turn.Member)
-	if len(candidates) == 0 {
-		return v.recordWait(&tracking.Waiting{
-			Reason:  reasons.HandOverRefused,
-			Member:  v.Self,
-			Message: v.Self + " is the leader, and no other healthy voter can take over",
-			Do:      "bring another voter back, or repair it; the upgrade then continues automatically",
-		})
-	}
-	if v.Local.TransferRetryIn > 0 {
-		return v.awaitTransferRetry()
+	step := v.attemptTransfer(v.recordWait)
+	if step.Do != ActTransferLeadership {
+		return step
 	}
 
-	// Each attempt tries the next candidate.
-	successor := candidates[v.Local.TransferAttempts%len(candidates)]
+	successor := step.To
 	if beginsTrial {
 		if wait := v.unsafeForLeaderTrial(successor); wait != nil {
 			wait.Member = v.Self // it is the local turn that waits
@@ -72,25 +98,6 @@ func (v *View) transferLeadership(turn tracking.Turn) Step {
 	// The successor is recorded before the transfer is requested.
 	if turn.To != successor {
 		return v.recordSuccessor(turn, successor)
-	}
-	return Step{Do: ActTransferLeadership, To: successor}
-}
-
-// awaitTransferRetry returns the leader's step in the pause after an attempt to transfer leadership. It records the
-// error of that attempt, if there was one.
-func (v *View) awaitTransferRetry() Step {
-	if v.Local.TransferError == "" {
-		return Step{Wait: v.Local.TransferRetryIn}
-	}
-
-	step := v.recordWait(&tracking.Waiting{
-		Reason:  reasons.HandOverRefused,
-		Member:  v.Self,
-		Message: fmt.Sprintf("%s is the leader, and could not transfer leadership: %s", v.Self, v.Local.TransferError),
-		Do:      "nothing; it retries, with another member if there is one",
-	})
-	if step.Do == ActNothing {
-		step.Wait = Soonest(step.Wait, v.Local.TransferRetryIn)
 	}
 	return step
 }
@@ -118,74 +125,4 @@ func (v *View) recordSuccessor(turn tracking.Turn, successor string) Step {
 	line := &step.Run.Log[len(step.Run.Log)-1]
 	line.Type = "leader.hands-over"
 	return step
-}
-
-// successors returns the members that can take over leadership from the member from, in order of preference.
-func (v *View) successors(from string) []string {
-	var upgraded, others []string
-	for _, member := range v.Participants() {
-		id := string(member.ID)
-		if id == from || v.Run.Turn(id) != nil || !v.canTakeOverLeadership(member) {
-			continue
-		}
-
-		if v.Finished(id) {
-			upgraded = append(upgraded, id)
-		} else {
-			others = append(others, id)
-		}
-	}
-
-	// Upgraded members come first, so that leadership need not move again.
-	if len(upgraded) > 0 || len(others) > 0 {
-		return append(upgraded, others...)
-	}
-
-	// Members excluded from the run are the last resort.
-	var excluded []string
-	for _, id := range v.Plan.Forgotten {
-		member, _ := v.MemberOf(id)
-		if id != from && v.canTakeOverLeadership(member) {
-			excluded = append(excluded, id)
-		}
-	}
-	return excluded
-}
-
-// canTakeOverLeadership reports whether member is a healthy voter that neither hangs nor is unfit to lead.
-func (v *View) canTakeOverLeadership(member cluster.Member) bool {
-	if !member.Voter || !member.Healthy {
-		return false
-	}
-
-	id := string(member.ID)
-	return !v.Reports[id].Presence.Hung && !v.UnfitToLead(id)
-}
-
-// HasTurn reports whether member has a turn in the run r, or in its rolling restart or drain. Such a member is about to
-// stop or has only just started, so it should not become the leader.
-func HasTurn(r *runstate.Run, member string) bool {
-	inRestart := r.Restart.InProgress() && r.Restart.Turn != nil && r.Restart.Turn.Member == member
-	return inRestart || r.Turn(member) != nil
-}
-
-// FitterLeader returns a member that should lead in place of the local one; "" if there is none.
-func (v *View) FitterLeader() string {
-	if !v.Leads() || v.Run.Status == tracking.Working {
-		return ""
-	}
-
-	// The leader downloads and starts automatic upgrades, which it may be unable to do if it is not ready, or behind.
-	unfit := v.Reports[v.Self].Presence.Unready || v.BehindTarget(v.Self)
-	if !unfit {
-		return ""
-	}
-
-	for _, member := range v.Members {
-		id := string(member.ID)
-		if v.serves(member) && !v.BehindTarget(id) {
-			return id
-		}
-	}
-	return ""
 }

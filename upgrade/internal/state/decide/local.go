@@ -195,6 +195,10 @@ type LocalReplica struct {
 	// Unconfirmed explains, by member ID, why members that were just queried did not confirm their progress. See
 	// [View.Witnesses].
 	Unconfirmed map[string]string
+	// Replies holds the process, version and condition of the members that were just queried.
+	Replies map[string]runstate.Report
+	// FailedLeaders lists the versions that have failed as the leader on this machine, or on those that were queried.
+	FailedLeaders []string
 }
 
 // LocalFleet describes this member's condition in a fleet.

@@ -116,7 +116,7 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 		return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
 	}
 
-	if v.MustTransferLeadership(turn) {
+	if v.MustTransferLeadership() {
 		if v.Local.Drained {
 			// This member was elected after draining, and a transfer may take long.
 			return Step{Do: ActUndrain}
@@ -242,7 +242,7 @@ func (v *View) restartingStep(turn tracking.Turn) Step {
 	}
 
 	// Since the permission, this member may have been elected, or another voter may have begun to restart.
-	if v.MustTransferLeadership(turn) || v.competingVoter(v.Self) != "" {
+	if v.MustTransferLeadership() || v.competingVoter(v.Self) != "" {
 		return v.ReturnPermission(turn)
 	}
 	return Step{Do: ActInstallAndRestart}
@@ -253,7 +253,7 @@ func (v *View) restartingStep(turn tracking.Turn) Step {
 func (v *View) ReturnPermission(turn tracking.Turn) Step {
 	var why string
 	switch {
-	case v.MustTransferLeadership(turn):
+	case v.MustTransferLeadership():
 		why = "this member became the leader"
 	case v.Local.LeaseExpired:
 		why = "it was requested too long ago"

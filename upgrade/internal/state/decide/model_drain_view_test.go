@@ -60,7 +60,8 @@ func (s *drainSearch) observeLocal(c *drainCluster, i int, v *View) {
 	l.TransferUnsupported = s.fixedLeader
 	l.CanCatchUp = s.fleet() && v.CatchUpKind() != ""
 	l.Rejoin = v.Reports[v.Self].Rejoin
-	l.Restart = LocalRestart{DrainedFor: m.drainedFor.id(), Confirmed: m.confirmed, Replies: v.Reports}
+	l.Restart = LocalRestart{DrainedFor: m.drainedFor.id(), Confirmed: m.confirmed}
+	l.Replies = v.Reports
 
 	if m.askedInRestart {
 		l.Restart.Nonce = v.Boot

@@ -20,7 +20,7 @@ func (m *model) restart(w world, i int, d pend, readable bool, e event, emit fun
 
 	// The member returns a permission that has expired, or that it may not use because it leads.
 	looks := t.State == tracking.Restarting && m.variant != "static leader" && m.variant != "no last look"
-	if looks && (v.Local.LeaseExpired || v.MustTransferLeadership(*t)) {
+	if looks && (v.Local.LeaseExpired || v.MustTransferLeadership()) {
 		if readable {
 			returned := m.next(nextKey{what: "lapse", run: d.run, who: i}, func(v View) runstate.Run {
 				return v.ReturnPermission(*t).Run

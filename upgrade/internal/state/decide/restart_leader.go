@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -77,7 +76,7 @@ func (v *View) coordinateRestartTurn(turn *tracking.Turn) Step {
 	}
 
 	_, isMember := v.MemberOf(turn.Member)
-	if !isMember || v.unableToRestart(turn.Member) {
+	if !isMember || v.cannotTakeTurn(turn.Member) {
 		return v.revokeRestart()
 	}
 
@@ -90,7 +89,7 @@ func (v *View) coordinateRestartTurn(turn *tracking.Turn) Step {
 // answerRollingRestartRequest returns the leader's step for the prepared turn of a rolling restart or drain, whose
 // member has asked to restart. The step revokes the turn, permits the restart, or waits for the operator.
 func (v *View) answerRollingRestartRequest(turn *tracking.Turn) Step {
-	if v.mustTransfer(turn.Member) {
+	if turn.Member == v.Self && v.MustTransferLeadership() {
 		return v.revokeRestart()
 	}
 	if v.viewForRestartGates(turn.Member).checkLimits(GatePreRestart, turn.Member) != nil {
@@ -121,9 +120,7 @@ func (v View) viewForRestartGates(member string) *View {
 		return &v
 	}
 
-	// Outside fleets, the stored reports are current only during a run.
-	v.Reports = v.Local.Restart.Replies
-
+	v.Reports = nil // outside fleets, they are current only during a run
 	v.Members = slices.Clone(v.Members)
 	for i := range v.Members {
 		if string(v.Members[i].ID) == member {
@@ -133,8 +130,8 @@ func (v View) viewForRestartGates(member string) *View {
 	return &v
 }
 
-// unableToRestart reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
-func (v *View) unableToRestart(id string) bool {
+// cannotTakeTurn reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
+func (v *View) cannotTakeTurn(id string) bool {
 	if !v.Fleet {
 		return false
 	}
@@ -165,7 +162,7 @@ func (v View) nextToRestart() (member string, firstRefusal *tracking.Waiting) {
 // pendingInRestartOrder returns the pending members that are able to restart. The leader, which is the local member,
 // goes last, unless its turn only confirms that it runs its installed file.
 func (v *View) pendingInRestartOrder() []string {
-	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.unableToRestart)
+	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.cannotTakeTurn)
 	if i := slices.Index(due, v.Self); i >= 0 && !v.Local.Restart.UpToDate {
 		due = slices.Delete(due, i, i+1)
 		due = append(due, v.Self)
@@ -343,46 +340,4 @@ func (v *View) restartTimedOut() Step {
 // fixSettings returns the advice for a member that did not recover from a rolling restart.
 func fixSettings(member string) string {
 	return "look at the log of " + member + ", fix its settings, and start it if it is down; then run restart again"
-}
-
-// RestartWitnesses returns the other voters that must confirm that they are applying the replicated log before the
-// leader takes the step s of a rolling restart, so that the quorum does not rely on a stalled voter. Only steps that
-// grant a turn, permit a restart or transfer leadership need that.
-func (v *View) RestartWitnesses(s Step) (members []cluster.Member) {
-	if v.Fleet || !v.Leads() || !v.Run.Restart.InProgress() {
-		return nil
-	}
-
-	if !v.restartStepNeedsWitnesses(&s) {
-		return nil
-	}
-
-	turn := v.Run.Restart.Turn
-	for _, m := range v.Members {
-		id := string(m.ID)
-		otherHealthyVoter := m.Voter && m.Healthy && id != v.Self
-		hasTurn := turn != nil && turn.Member == id
-		if otherHealthyVoter && !hasTurn {
-			members = append(members, m)
-		}
-	}
-	return members
-}
-
-// restartStepNeedsWitnesses reports whether s transfers leadership, grants a turn or permits a restart, as a part of
-// the rolling restart in progress.
-func (v *View) restartStepNeedsWitnesses(s *Step) bool {
-	// A transfer during a turn of the run belongs to a rollback, which has its own witnesses.
-	if s.Do == ActTransferLeadership && v.Run.Turn(v.Self) == nil {
-		return true
-	}
-	if s.Run.Restart == nil {
-		return false // the step does not change the restart
-	}
-
-	before := v.Run.Restart.Turn
-	after := s.Run.Restart.Turn
-	grants := before == nil && after != nil
-	permits := !Permitted(before) && Permitted(after)
-	return grants || permits
 }

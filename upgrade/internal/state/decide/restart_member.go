@@ -1,9 +1,7 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
@@ -14,9 +12,8 @@ import (
 
 // LocalRestart is what only this process knows about a rolling restart.
 type LocalRestart struct {
-	Elapsed     time.Duration              // Elapsed is the time since the restart last made progress, less any stagger.
-	StaggerLeft time.Duration              // StaggerLeft is the time until the next turn may be granted.
-	Replies     map[string]runstate.Report // Replies holds the condition of the voters that were just queried.
+	Elapsed     time.Duration // Elapsed is the time since the restart last made progress, less any stagger.
+	StaggerLeft time.Duration // StaggerLeft is the time until the next turn may be granted.
 
 	DrainedFor  string        // DrainedFor is the ID of the drain for which this process fails its health route, or "".
 	WarningLeft time.Duration // WarningLeft is the time until load balancers have noticed that.
@@ -76,7 +73,7 @@ func (v *View) mustUndrain() bool {
 	if local.RequestAge >= restart.Rules.RestartLease {
 		return true // a permission could no longer be used
 	}
-	return v.mustTransfer(v.Self) // a leadership transfer would delay the restart too
+	return v.MustTransferLeadership() // a leadership transfer would delay the restart too
 }
 
 // ownRestart returns the local member's next step in its turn of a rolling restart.
@@ -95,7 +92,7 @@ func (v *View) ownRestart(turn tracking.Turn) Step {
 	}
 
 	if turn.State == tracking.Granted {
-		return v.beforeDrain(turn)
+		return v.beforeDrain()
 	}
 	if restart.Drain {
 		return v.ownDrain(turn)
@@ -138,7 +135,7 @@ func (v *View) handleLapsedRestartPermission(turn tracking.Turn) Step {
 
 // beforeDrain returns the local member's step in its granted turn of a rolling restart. It waits while the application
 // is busy, transfers leadership if necessary, and then drains and requests the restart.
-func (v *View) beforeDrain(turn tracking.Turn) Step {
+func (v *View) beforeDrain() Step {
 	// The leader goes last, and this member may have been elected since its grant.
 	if v.Leads() {
 		if next, _ := v.nextToRestart(); next != v.Self {
@@ -148,7 +145,7 @@ func (v *View) beforeDrain(turn tracking.Turn) Step {
 
 	local := &v.Local.Restart
 	if local.Obstacle != nil {
-		return v.reportWait(turn, local.Obstacle)
+		return v.reportWait(local.Obstacle)
 	}
 	if v.Run.Restart.Installed && local.File.Digest == v.Local.Digest {
 		// This process already runs the installed file.
@@ -158,72 +155,19 @@ func (v *View) beforeDrain(turn tracking.Turn) Step {
 		})
 	}
 	if v.Local.Committing {
-		return v.reportWait(turn, v.commitWait())
+		return v.reportWait(v.commitWait())
 	}
 
 	if v.leader() == "" {
 		return Step{Wait: 50 * time.Millisecond} // no leader could answer a request
 	}
-	if v.mustTransfer(v.Self) {
-		return v.transferInRestart(turn)
+	if v.MustTransferLeadership() {
+		return v.attemptTransfer(v.reportWait)
 	}
 	if local.WarningLeft > 0 {
-		return v.awaitLoadBalancers(turn)
+		return v.awaitLoadBalancers()
 	}
 	return Step{Do: ActRestartAsk}
-}
-
-// transferInRestart returns the local member's next step in giving up leadership during its turn of a rolling restart.
-func (v *View) transferInRestart(turn tracking.Turn) Step {
-	if v.Local.TransferRetryIn > 0 && v.Local.TransferError == "" {
-		return Step{Wait: v.Local.TransferRetryIn}
-	}
-
-	// Each attempt tries the next successor.
-	successors := v.restartSuccessors()
-	if len(successors) > 0 && v.Local.TransferRetryIn == 0 {
-		return Step{Do: ActTransferLeadership, To: successors[v.Local.TransferAttempts%len(successors)]}
-	}
-
-	why := cmp.Or(v.Local.TransferError, "no other voter is fit to lead")
-	return v.reportWait(turn, &tracking.Waiting{
-		Reason:  reasons.HandOverRefused,
-		Member:  v.Self,
-		Message: v.Self + " cannot transfer leadership: " + why,
-		Do:      "check the other voters; it retries automatically",
-	})
-}
-
-// mustTransfer reports whether member is the local one, and has to transfer leadership before it restarts.
-func (v *View) mustTransfer(member string) bool {
-	if member != v.Self || !v.Leads() {
-		return false
-	}
-	if v.Local.TransferUnsupported || v.HasNoSecondVoter() {
-		return false
-	}
-	if v.Fleet {
-		// A fleet's leader does not wait for a successor to appear.
-		return len(v.restartSuccessors()) > 0
-	}
-	return true
-}
-
-// restartSuccessors returns the members that can take over leadership in a rolling restart. Beside a reservation,
-// others may restart too, which makes them poor successors.
-func (v *View) restartSuccessors() []string {
-	candidates := v.viewForRestartGates(v.Self).successors(v.Self)
-	able := slices.DeleteFunc(candidates, func(id string) bool {
-		return v.unableToRestart(id) || slices.Contains(v.Run.Fleet.CatchingUp, id)
-	})
-
-	withoutTurn := slices.DeleteFunc(slices.Clone(able), func(id string) bool { return v.Run.Turn(id) != nil })
-	if len(withoutTurn) > 0 {
-		return withoutTurn
-	}
-
-	// A member with a turn in a rollback is the last resort, until it has its permission.
-	return slices.DeleteFunc(able, func(id string) bool { return isRestarting(*v.Run.Turn(id)) })
 }
 
 // AskRestart returns the run with the drained local member's request for permission to restart. It returns nil if the
@@ -340,7 +284,7 @@ func (v *View) awaitReadyAfterRestart(turn tracking.Turn) Step {
 		return v.endRestart(reasons.Cancelled, local.Obstacle.Message, fixSettings(v.Self))
 	}
 
-	step := v.reportWait(turn, local.Obstacle)
+	step := v.reportWait(local.Obstacle)
 	step.Wait = 250 * time.Millisecond
 	return step
 }
@@ -361,8 +305,8 @@ func (v *View) GivesUpRestart() bool {
 
 // reportWait returns the step that records the reason wait, which may be nil, in the local member's turn of a rolling
 // restart. The leader copies it into the restart.
-func (v *View) reportWait(turn tracking.Turn, wait *tracking.Waiting) Step {
-	if sameWait(turn.Waiting, wait) {
+func (v *View) reportWait(wait *tracking.Waiting) Step {
+	if sameWait(v.Run.Restart.Turn.Waiting, wait) {
 		return Step{}
 	}
 
