@@ -11,7 +11,7 @@ const (
 	PrepareFailed = "PrepareFailed"
 	// The member has too little disk space for the new binary or the archive. [failure, member]
 	NoSpace = "NoSpace"
-	// Open requests did not finish before the restart, despite repeated attempts.
+	// Open requests did not finish before the restart.
 	// Ending their requests also works. To prevent this, the application can
 	// [close long-lived connections](lifecycle.md#long-lived-connections), use a [hand-over](hand-over.md),
 	DrainFailed = "DrainFailed" // or raise both `restart.Config.DrainBound` and `DrainTimeout`.

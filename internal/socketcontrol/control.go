@@ -13,9 +13,14 @@ type Control interface {
 	// Drains reports whether the method drains clients, and keeps new ones waiting until the next binary serves.
 	Drains() bool
 
-	// Transfers describes the downloads and uploads for which the run or restart with the given ID should wait before
-	// it drains. It returns "" if there are none, and never blocks.
-	Transfers(id string) string
+	// SlowRequests describes the requests for which an engine with the patience p should wait before it drains. It
+	// returns "" if there are none, and never blocks. until is the end of that wait, or zero if only p limits it.
+	SlowRequests(p Patience) (awaited string, until time.Time)
+
+	// CheckRequests returns the error that a drain with the context ctx would return because of slow requests.
+	// beforeShutdown means that no drain follows, so it also aborts the requests that have had their time. In that case
+	// and before a hand-over, it may pause briefly, to learn which requests the application ends when notified.
+	CheckRequests(ctx context.Context, beforeShutdown bool) error
 
 	// DeclarePlainDrain declares that the application has no Drain hook of its own, in which it could end requests.
 	DeclarePlainDrain()
@@ -65,28 +70,29 @@ type Limits struct {
 	CutRequests, KeepChildren               bool
 }
 
-// ErrWaitFirst is wrapped by the error of a drain that has given up early, because Control.Transfers now names a
-// transfer to wait for. Only a drain with [CanWait] does that.
-var ErrWaitFirst = errors.New("a transfer has to finish first")
+// ErrWaitFirst is wrapped by the error of a drain that has given up early, because Control.SlowRequests now names a
+// request to wait for. That happens only if Patience.Waits is set.
+var ErrWaitFirst = errors.New("a slow request has to finish first")
 
-// A Patience says what the caller of a drain can do about transfers that are too long for it.
-type Patience int
+// A Patience says how the engine treats slow requests before one restart.
+type Patience struct {
+	Began      time.Time // identifies the wait; when it changes, the next slow requests are awaited anew
+	Waits      bool      // false if the wait was skipped, overruled or used up
+	CutsSilent bool      // silent requests are aborted without a wait, whatever their method
 
-const (
-	Unknown    Patience = iota // the caller is not the engine
-	CanWait                    // the engine waits for them, and then drains again
-	CannotWait                 // the wait was skipped, overruled or used up
-)
+	// Aborted is called with the route of each request that a drain aborts. It may be nil.
+	Aborted func(route string)
+}
 
 type patienceKey struct{}
 
-// WithPatience returns a context for a drain whose caller has the patience p.
+// WithPatience returns a context for a drain by an engine with the patience p.
 func WithPatience(ctx context.Context, p Patience) context.Context {
 	return context.WithValue(ctx, patienceKey{}, p)
 }
 
-// PatienceOf returns the value that [WithPatience] has stored in ctx, or Unknown.
-func PatienceOf(ctx context.Context) Patience {
-	p, _ := ctx.Value(patienceKey{}).(Patience)
-	return p
+// PatienceOf returns the value that [WithPatience] has stored in ctx, and whether there is one.
+func PatienceOf(ctx context.Context) (Patience, bool) {
+	p, ok := ctx.Value(patienceKey{}).(Patience)
+	return p, ok
 }

@@ -20,7 +20,8 @@ import (
 type request struct {
 	next, prev *request
 	target
-	since time.Time
+	since  time.Time
+	writer http.ResponseWriter // the server's own; valid only while the request is listed
 
 	kind     responseKind
 	cancel   context.CancelCauseFunc // cancels a GET, unless CloseAfter is Never; otherwise nil
@@ -29,10 +30,12 @@ type request struct {
 	unframed bool // the client speaks HTTP/1.0, which has no chunked encoding
 
 	cancelled atomic.Bool // a drain has called cancel
+	unlisted  bool        // the request has left the list, because it has ended or was aborted
 
 	progress
 	firstMoveInDrain int64 // the first value of movedAt that a drain has seen after it closed Draining
 	ignoresDrain     bool  // the request has continued after Draining was closed
+	outlastedPause   bool  // the same, but a stream that looks at Draining only when it writes may have missed it
 }
 
 func (q *request) describe() pendingRequest { return q.target.request(time.Since(q.since)) }
@@ -325,6 +328,20 @@ func (t *tracker) addRequest(q *request, major int) {
 // removeRequest unregisters the finished request q, and wakes a waiting drain.
 func (t *tracker) removeRequest(q *request) {
 	t.mu.Lock()
+	if !q.unlisted {
+		t.unlist(q)
+		t.noteTail(q)
+	}
+	t.mu.Unlock()
+	if q.kind != eventStream && t.s.paused.Load() {
+		t.answeredAt.Store(t.s.now())
+	}
+	t.seq.Add(1)
+	t.s.notify()
+}
+
+// unlist removes q from the requests of the connection. t.mu must be held.
+func (t *tracker) unlist(q *request) {
 	if q.prev != nil {
 		q.prev.next = q.next
 	} else {
@@ -333,11 +350,5 @@ func (t *tracker) removeRequest(q *request) {
 	if q.next != nil {
 		q.next.prev = q.prev
 	}
-	t.noteTail(q)
-	t.mu.Unlock()
-	if q.kind != eventStream && t.s.paused.Load() {
-		t.answeredAt.Store(t.s.now())
-	}
-	t.seq.Add(1)
-	t.s.notify()
+	q.unlisted = true
 }

@@ -3,6 +3,7 @@ package restart
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 )
@@ -17,13 +18,13 @@ type control struct {
 type drainTime int
 
 const (
-	beforeRestart drainTime = iota // the engine calls Drain, and repeats it if necessary
-	withinRestart                  // a hand-over with Release, which fails if its only drain does
+	beforeRestart drainTime = iota // the engine calls Drain
+	withinRestart                  // a hand-over with Release
 	noDrain                        // any other hand-over
 )
 
 func (c control) Drains() bool                    { return c.drain != noDrain }
-func (c control) DeclarePlainDrain()              { c.s.transfers.plainDrain.Store(true) }
+func (c control) DeclarePlainDrain()              { c.s.slow.plainDrain.Store(true) }
 func (c control) Draining() <-chan struct{}       { return c.s.drainingChannel() }
 func (c control) CutChildren() string             { return c.s.cutChildren() }
 func (c control) DeferAccepting() <-chan struct{} { return c.s.deferAccepting() }
@@ -40,13 +41,27 @@ func (c control) ServesHTTP() bool {
 	return c.s.servesHTTP
 }
 
-func (c control) Transfers(id string) string {
+func (c control) SlowRequests(p socketcontrol.Patience) (awaited string, until time.Time) {
 	if c.drain == noDrain {
-		return ""
+		return "", time.Time{}
 	}
 
-	c.s.transfers.begin(id, c.drain)
-	return describeTransfers(c.s.awaitedTransfers())
+	plan := c.s.planSlowRequests(p)
+	return describeSlowRequests(plan.await), plan.until
+}
+
+func (c control) CheckRequests(ctx context.Context, beforeShutdown bool) error {
+	if c.drain == noDrain {
+		return nil
+	}
+
+	c.s.awaitYoungRequests(ctx)
+	if beforeShutdown || c.drain == withinRestart {
+		if err := c.s.pauseForTrial(ctx); err != nil {
+			return err
+		}
+	}
+	return c.s.checkSlowRequests(ctx, beforeShutdown)
 }
 
 func (c control) HandOverObstacles(ctx context.Context) []error {

@@ -25,8 +25,8 @@ const (
 	frozenScanInterval = 100 * time.Millisecond
 	// freezeTimeout is the time allowed for a silent connection to freeze.
 	freezeTimeout = 250 * time.Millisecond
-	// transferScanInterval is how often a drain looks for transfers that should make it give up.
-	transferScanInterval = 100 * time.Millisecond
+	// slowScanInterval is how often a drain looks for slow requests that should make it give up.
+	slowScanInterval = 100 * time.Millisecond
 	// boundAfterHang replaces DrainBound in the rollback of a binary whose requests hang. Healthy requests get this time.
 	boundAfterHang = time.Second
 )
@@ -159,8 +159,9 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		return err
 	}
 
-	// Step 2: stop accepting, unless a long transfer would make the drain fail.
-	if err := s.checkTransfers(ctx); err != nil {
+	// Step 2: stop accepting, unless a slow request would keep new clients waiting.
+	const abort = false
+	if err := s.checkSlowRequests(ctx, abort); err != nil {
 		return err
 	}
 	if err := s.stopAccepting(ctx, d, gates); err != nil {
@@ -202,9 +203,14 @@ func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) 
 	d.frozenChecked = s.now()
 	scan := func() (bool, int64) { return s.drainConnections(d) }
 
-	// Wait in short intervals, and check between them whether the long transfers can still finish.
+	// Wait in short intervals, and decide about the slow requests between them.
 	for !d.overdue {
-		interval := min(transferScanInterval, time.Until(bound))
+		const abort = true // a client that tries again now reaches the next binary
+		if err := s.checkSlowRequests(ctx, abort); err != nil {
+			return err
+		}
+
+		interval := min(slowScanInterval, time.Until(bound))
 		err := s.await(ctx, time.Now().Add(interval), scan)
 		if !errors.Is(err, errBound) { // errBound only means that the interval has passed
 			return err // nil if the drain is complete
@@ -212,11 +218,9 @@ func (s *Sockets) awaitRequests(ctx context.Context, d *drain, bound time.Time) 
 
 		d.overdue = time.Until(bound) <= 0
 		s.noteReactions(d.overdue)
-		if err := s.checkTransfers(ctx); err != nil {
-			return err
-		}
 	}
 
+	s.abortSilentReads(ctx)
 	return s.endOverdueDrain(ctx, d)
 }
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/limits"
 )
 
 // drainWarnings returns warnings about the connections and requests that would make a drain fail now. stopFollows is
@@ -19,9 +19,9 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 
 	const appAdvice = "The application can have a restart close them: restart.Config.CloseAfter."
 	busy := s.lastingConnections(ctx, stopFollows)
-	open := s.lastingRequests(stopFollows)
-	awaited := s.lastingTransfers()
-	s.logClients(slices.Concat(open, awaited), busy)
+	open := s.lastingEventStreams()
+	transfers, silent := s.lastingRequests()
+	s.logClients(slices.Concat(open, transfers, silent), busy)
 
 	if len(busy) > 0 {
 		list = append(list, fixable{
@@ -35,19 +35,33 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	if len(open) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
-				"new clients would wait %v in each attempt, and then the upgrade fails",
+				"new clients would wait %v, and then the upgrade fails",
 				humanize.Count(len(open), "request stays", "requests stay"), describeRequests(open),
 				s.config().DrainBound),
 			text: "Let these requests finish, or disconnect their clients for the upgrade. " + appAdvice,
 		})
 	}
 
-	if len(awaited) > 0 {
+	if len(transfers) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s in progress (%s): unless the server ends such requests when it drains, "+
 				"the upgrade waits for them while the server keeps serving, for at most BusyTimeout",
-				humanize.Count(len(awaited), "long request is", "long requests are"), describeRequests(awaited)),
+				humanize.Count(len(transfers), "long request is", "long requests are"), describeRequests(transfers)),
 			text: "Let these requests finish. The application can avoid the wait with CloseAfter or HandOver.",
+		})
+	}
+
+	if len(silent) > 0 {
+		outcome := "then it aborts a GET or HEAD, and fails because of any other"
+		if s.config().CloseAfter == Never {
+			outcome = "then it fails"
+		}
+		list = append(list, fixable{
+			error: fmt.Errorf("%s open without progress (%s): unless the server ends such requests when it drains, "+
+				"the upgrade waits for them while the server keeps serving, for at most %v; %s",
+				humanize.Count(len(silent), "request stays", "requests stay"), describeRequests(silent),
+				limits.SilentRequestWait, outcome),
+			text: "Let these requests finish, or disconnect their clients for the upgrade. " + appAdvice,
 		})
 	}
 	return list
@@ -68,35 +82,30 @@ func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*t
 	return slices.DeleteFunc(list, harmless)
 }
 
-// lastingRequests returns the requests that are likely to block a drain: event streams that it may not close, and
-// requests older than DrainBound that make no progress. They are listed in a warning before the upgrade. stopFollows is
-// true if the application's stop functions would run after the drain.
-func (s *Sockets) lastingRequests(stopFollows bool) (list []pendingRequest) {
-	now := s.now()
+// lastingEventStreams returns the event streams that a drain may not end, for a warning before the upgrade.
+func (s *Sockets) lastingEventStreams() (list []pendingRequest) {
+	if s.config().CloseAfter != Never {
+		return nil
+	}
 	for _, t := range s.connections() {
-		// Skip opaque (hijacked or non-HTTP) connections, whose requests the library cannot see.
-		if v, _, _ := s.assess(t, now, stopFollows); !v.blocks() || t.opaque() {
-			continue
-		}
-		list = t.appendRequests(list, func(q *request) bool {
-			if q.kind == eventStream {
-				return q.cancel == nil
-			}
-			return !q.poll && time.Since(q.since) > s.config().DrainBound && !t.isTransfer(q, now)
-		})
+		list = t.appendRequests(list, func(q *request) bool { return q.kind == eventStream })
 	}
 	sortByAge(list)
 	return list
 }
 
-// lastingTransfers returns the transfers that are too long for a drain, for a warning before the upgrade.
-func (s *Sockets) lastingTransfers() (list []pendingRequest) {
-	for _, t := range s.listTransfers() {
-		if t.outlasts(s.config().DrainBound) {
-			list = append(list, t.pendingRequest)
+// lastingRequests returns the slow requests that are too long for a drain, for a warning before the upgrade.
+func (s *Sockets) lastingRequests() (transfers, silent []pendingRequest) {
+	for _, r := range s.listSlowRequests() {
+		switch {
+		case !r.outlasts(s.config().DrainBound):
+		case r.silent:
+			silent = append(silent, r.pendingRequest)
+		default:
+			transfers = append(transfers, r.pendingRequest)
 		}
 	}
-	return list
+	return transfers, silent
 }
 
 // joinFirst joins the names of the first five elements of list with commas, followed by the number of remaining ones.

@@ -61,6 +61,7 @@ func (t *tracker) classify(h *handler, w http.ResponseWriter, r *http.Request) *
 	c := &classifier{handler: h.next, t: t, asked: asksForEvents(r)}
 	c.target = target{method: r.Method, host: r.Host, path: r.URL.Path, rawPath: r.URL.RawPath, mux: h.mux}
 	c.since = time.Now()
+	c.writer = w
 	c.http1 = r.ProtoMajor < 2
 	c.unframed = !r.ProtoAtLeast(1, 1)
 	c.uploadSize = r.ContentLength
@@ -199,6 +200,10 @@ func (t *tracker) onlyEventStreams() bool {
 func (t *tracker) resetOnClose() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.resetOnCloseLocked()
+}
+
+func (t *tracker) resetOnCloseLocked() {
 	if c, ok := t.raw.(interface{ SetLinger(int) error }); ok && t.reqs != nil && t.reqs.unframed {
 		_ = c.SetLinger(0) // it fails only on a closed connection
 	}

@@ -220,7 +220,7 @@ func (h *handOver) registerLaterDrain() (err error) {
 func (h *handOver) drainAndRelease(ctx context.Context) (stats predecessor, err error) {
 	s := h.s
 	const stopFollows = false
-	h.undo, err = s.runDrain(ctx, stopFollows)
+	h.undo, err = s.runDrain(s.slow.withLastPatience(ctx), stopFollows)
 	if err != nil {
 		return predecessor{}, err
 	}

@@ -344,10 +344,12 @@ func TestWhichMethodsWarn(t *testing.T) {
 	})
 	s.config().DrainBound = 0 // every request has lasted that long
 	begin(t, addr, "poll")
+	time.Sleep(minSlowAge) // any other request would count as slow now
 	if list := s.Exec().Warnings(t.Context()); list != nil {
 		t.Errorf("of a long poll: %v", list)
 	}
 	begin(t, addr, "*/*")
+	s.awaitYoungRequests(t.Context())
 	nothing := func(context.Context) error { return nil }
 	for i, m := range []Method{
 		s.HandOver(HandOverConfig{}), s.HandOver(HandOverConfig{Release: nothing, Reacquire: nothing}), Exit(ExitConfig{Sockets: s}),

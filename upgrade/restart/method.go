@@ -84,7 +84,7 @@ type Method struct {
 	// HandOver set it, as does Exit with [ExitConfig.Sockets]; copy it from [Sockets.Exec] into any other Method.
 	Traffic *traffic.Meter
 
-	// Control lets the upgrade engine wait for long downloads and uploads before it drains, and report child processes
+	// Control lets the upgrade engine wait for slow requests before it drains, and report child processes
 	// that an exec has cut off. The methods that set Traffic set it too; copy it in the same way.
 	Control socketcontrol.Control
 

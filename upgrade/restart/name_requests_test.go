@@ -74,7 +74,7 @@ func TestMessagesNameNoPathAndNoClient(t *testing.T) {
 			texts := []string{
 				fmt.Sprint(drainErr),
 				fmt.Sprint(s.drainWarnings(t.Context(), stopFollows)),
-				describeTransfers([]transfer{{pendingRequest: inFlight[0]}}) + " (",
+				describeSlowRequests([]slowRequest{{pendingRequest: inFlight[0]}}) + " (",
 			}
 
 			address := client.LocalAddr().String()

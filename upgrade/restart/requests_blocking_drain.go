@@ -39,8 +39,8 @@ type busyError struct {
 	Unattached int
 	ports      string // where the server has accepted those connections
 
-	conns  []*tracker    // those of Requests and Unattached, for the log
-	needed time.Duration // if not 0, the drain has given up early, because Requests would need about this long
+	conns     []*tracker // those of Requests and Unattached, for the log
+	predicted bool       // the drain has not waited for Requests, because it could not have finished them
 }
 
 // Error lists the requests and connections that blocked the drain, with a remedy for each kind. It names
@@ -50,10 +50,8 @@ func (e *busyError) Error() string {
 		"; let them finish, or disconnect their clients, which the server's log names; " +
 		"the application can end them when Draining is closed, cut them with CloseAfter, or keep them with HandOver"
 
-	// The drain was given up early, because the requests would not have finished in time.
-	if e.needed > 0 {
-		return fmt.Sprintf("restart: drain: it would take about %v, and may take only %v: %s %s", e.needed.Round(time.Second),
-			e.Bound, humanize.Count(len(e.Requests), "request is", "requests are"), inFlight)
+	if e.predicted {
+		return "restart: drain: " + humanize.Count(len(e.Requests), "long request is", "long requests are") + " " + inFlight
 	}
 
 	var parts []string

@@ -68,8 +68,8 @@ type Config struct {
 	//     closes those that are left after Quiet. It waits for other requests, and also for active connections unless
 	//     AttachStop is used. Silent and hijacked connections are closed by the restart.
 	//
-	// Unless CloseAfter is positive or CutRequests is set, the upgrade engine waits for long downloads, uploads and
-	// other streams before it drains: see upgrade.Config.BusyTimeout.
+	// Unless CloseAfter is positive or CutRequests is set, the upgrade engine waits for slow requests before it drains,
+	// and may abort silent ones: see upgrade.Config.BusyTimeout. With Never, it aborts none.
 	//
 	// In a hand-over without Release, new clients do not wait, so [HandOverConfig.Linger] applies instead.
 	CloseAfter time.Duration
@@ -132,10 +132,10 @@ type Sockets struct {
 
 	releaseCalls, reacquireCalls cutoff.Hook // the hooks of a hand-over
 
-	long      longLived
-	transfers transferWait
-	stops     ownStops
-	killed    killedChildren
+	long   longLived
+	slow   slowWait
+	stops  ownStops
+	killed killedChildren
 
 	connMu   sync.Mutex
 	conns    map[*tracker]struct{}
@@ -306,10 +306,10 @@ func (s *Sockets) Last() Report {
 //
 // Undoing a drain replaces the channel, so call Draining each time instead of storing the result.
 //
-// A long request may end with the drain once the application has called Draining. An upgrade then begins to drain
+// A slow request may end with the drain once the application has called Draining. An upgrade then begins to drain
 // before it waits for such a request, and resumes serving if the request continues.
 func (s *Sockets) Draining() <-chan struct{} {
-	s.transfers.usesDraining.Store(true)
+	s.slow.usesDraining.Store(true)
 	return s.drainingChannel()
 }
 

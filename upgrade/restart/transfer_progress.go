@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// minTransferAge is the age at which a request counts as long.
-	minTransferAge = time.Second
+	// minSlowAge is the age at which a request counts as slow.
+	minSlowAge = time.Second
 	// stallTime is how long a transfer may go without progress. A slow client opens its TCP window in large steps.
 	stallTime = 15 * time.Second
 	// bulkSize is the size from which a response is a download even if it has only filled the buffers so far.
@@ -65,10 +65,10 @@ func (p *progress) noteResponse(t *tracker, h http.Header, flushed bool) {
 // advances reports whether q is a long request that makes progress. t.mu must be held.
 func (t *tracker) advances(q *request, now int64) bool {
 	began := int64(q.since.Sub(t.s.epoch))
-	if now-began < int64(minTransferAge) {
+	if now-began < int64(minSlowAge) {
 		return false
 	}
-	if q.respondedAt != 0 && now-q.respondedAt < int64(minTransferAge/2) { // such as a long poll that is ending
+	if q.isAnswering(now) {
 		return false
 	}
 
@@ -78,8 +78,13 @@ func (t *tracker) advances(q *request, now int64) bool {
 	}
 
 	// A long poll or a hung handler may have read its request and sent a header, but only at its beginning.
-	movedLater := movedAt-began >= int64(minTransferAge/2)
+	movedLater := movedAt-began >= int64(minSlowAge/2)
 	return movedLater || q.isBulk()
+}
+
+// isAnswering reports whether the response has only just begun, like that of a long poll that is ending.
+func (p *progress) isAnswering(now int64) bool {
+	return p.respondedAt != 0 && now-p.respondedAt < int64(minSlowAge/2)
 }
 
 func (p *progress) isBulk() bool { return p.downloadSize > 0 || p.written.Load() >= bulkSize }
@@ -89,6 +94,7 @@ func (p *progress) isBulk() bool { return p.downloadSize > 0 || p.written.Load()
 // and closing it would answer the next acknowledgement with a reset.
 type downloadTail struct {
 	target
+	since       time.Time
 	respondedAt int64
 	returnedAt  int64 // 0 if there is no tail
 }
@@ -98,15 +104,16 @@ func (t *tracker) noteTail(q *request) {
 	if q.http1 || !q.completed || !q.isBulk() || q.kind == eventStream {
 		return
 	}
-	endedByDrain := t.s.paused.Load() && (q.poll || t.s.transfers.mayEnd(q))
+	const silent = false
+	endedByDrain := t.s.paused.Load() && (q.poll || t.s.slow.mayEnd(q, silent))
 	if !endedByDrain {
-		t.tail = downloadTail{target: q.target, respondedAt: q.respondedAt, returnedAt: t.s.now()}
+		t.tail = downloadTail{target: q.target, since: q.since, respondedAt: q.respondedAt, returnedAt: t.s.now()}
 	}
 }
 
 // tailAdvances reports whether the client is still reading the tail of a long download. t.mu must be held.
 func (t *tracker) tailAdvances(now int64) bool {
-	if t.tail.returnedAt == 0 || now-t.tail.respondedAt < int64(minTransferAge) {
+	if t.tail.returnedAt == 0 || now-t.tail.respondedAt < int64(minSlowAge) {
 		return false
 	}
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -113,7 +114,7 @@ func TestRestartWaitsForATransfer(t *testing.T) {
 			ends := s.begin(c.command)
 			s.awaitStatus("a long request is in progress: " + c.request)
 			s.Must(finish())
-			if out := ends(0); strings.Contains(out, "was cut") || strings.Contains(out, "retrying") {
+			if out := ends(0); strings.Contains(out, "was cut") {
 				t.Errorf("the output reports trouble: %s", out)
 			}
 			wantNoFailure()
@@ -180,18 +181,12 @@ func TestWaitForATransferEnds(t *testing.T) {
 // Waiting for any of these requests would take BusyTimeout, which is longer than the test allows.
 func TestWhatADrainCanFinishIsNotAwaited(t *testing.T) {
 	t.Parallel()
-	matrix := tiertest.NewMatrix(t, "a stream that ends at Draining", "overlapping long polls")
+	matrix := tiertest.NewMatrix(t, "a stream that ends at Draining")
 	for name, c := range map[string]struct {
 		env   []string
 		begin func(s app)
 	}{
 		"a stream that ends at Draining": {begin: func(s app) { s.download("/feed") }},
-		"overlapping long polls": {begin: func(s app) {
-			for range 3 {
-				s.Cleanup(s.keepRequesting("/poll"))
-				time.Sleep(time.Second) // staggers them
-			}
-		}},
 		"CutRequests": {
 			env: []string{"CUT_REQUESTS=1", "DRAIN_BOUND=2s"}, begin: func(s app) { s.download("/download") },
 		},
@@ -211,13 +206,6 @@ func TestWhatADrainCanFinishIsNotAwaited(t *testing.T) {
 	}
 }
 
-func TestHungHandlerFailsTheDrain(t *testing.T) {
-	s := start(t, "DRAIN_BOUND=1s")
-	go http.Get("http://" + s.Addr + "/hang") // it fails when the server is killed
-	s.AwaitLog("a handler hangs")
-	s.begin(upgradeCommand)(upgradecmd.CodeFailed, "GET /hang", "CloseAfter", "HandOver")
-}
-
 func TestRollbackDoesNotWaitForATransfer(t *testing.T) {
 	s := start(t, "DRAIN_BOUND=2s")
 	s.run(upgradeCommand)
@@ -230,26 +218,26 @@ func TestRollbackDoesNotWaitForATransfer(t *testing.T) {
 	}
 }
 
-// With these limits, a drain that waits for the hung requests outlasts the test.
+// startWithClients starts a server whose canary analysis has a baseline. A drain that waits for a hung request outlasts
+// the test.
+func startWithClients(t *testing.T, env ...string) app {
+	s := start(t, slices.Concat(env, endlessDrain, []string{"MIN_HEALTHY=5s"})...)
+	var answered atomic.Int64
+	s.StartTraffic(func() error {
+		time.Sleep(50 * time.Millisecond)
+		go func() {
+			if _, err := s.get("/page"); err == nil {
+				answered.Add(1)
+			}
+		}()
+		return nil
+	})
+	s.Await("there is a baseline", func() bool { return answered.Load() >= 200 })
+	return s
+}
+
 func TestRollbackAfterAHangDoesNotWait(t *testing.T) {
 	t.Parallel()
-	limits := []string{"DRAIN_BOUND=1h", "DRAIN_TIMEOUT=1h", "MIN_HEALTHY=5s"}
-	startWithClients := func(t *testing.T, env ...string) app {
-		s := start(t, append(env, limits...)...)
-		var answered atomic.Int64
-		s.StartTraffic(func() error {
-			time.Sleep(50 * time.Millisecond)
-			go func() {
-				if _, err := s.get("/page"); err == nil {
-					answered.Add(1)
-				}
-			}()
-			return nil
-		})
-		s.Await("there is a baseline", func() bool { return answered.Load() >= 200 })
-		return s
-	}
-
 	matrix := tiertest.NewMatrix(t, "in the trial")
 	matrix.Run("in the trial", func(t *testing.T) {
 		s := startWithClients(t)

@@ -75,11 +75,12 @@ func TestStreamsAtARestart(t *testing.T) {
 				}
 			}
 
-			awaited := control.Transfers("run")
+			patience := socketcontrol.Patience{Began: time.Now(), Waits: true}
+			awaited, _ := control.SlowRequests(patience)
 			if strings.Contains(awaited, "a long request is in progress") == endsAtDraining {
 				t.Fatalf("the restart waits because %q", awaited)
 			}
-			_, err = sockets.Drain(socketcontrol.WithPatience(t.Context(), socketcontrol.CanWait))
+			_, err = sockets.Drain(socketcontrol.WithPatience(t.Context(), patience))
 			if (err == nil) != endsAtDraining {
 				t.Errorf("the drain ends with %v", err)
 			}

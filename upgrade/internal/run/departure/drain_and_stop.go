@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ type Kind int
 const (
 	Upgrade       Kind = iota
 	Restart            // a rolling restart
+	Reboot             // an operator's drain, after which someone else stops the process
 	Rollback           // a turn in a rollback; also an upgrade's turn on a stalled member
 	LocalRollback      // an automatic rollback without a turn; also the last resort after a failed hand-over
 )
@@ -34,6 +36,7 @@ const (
 // A policy holds the intended differences between the kinds. Besides these, neither kind of rollback asks Busy.
 type policy struct {
 	handsOver       bool // a hand-over is used if configured, which drains the old process afterwards
+	keepsAccepting  bool // no process inherits the listeners, so the clients in their queues would be lost
 	forcesDrain     bool // a Drain that fails or hangs cuts requests, and does not prevent the restart
 	abandonsStop    bool // a Stop that ignores its context is left behind; an upgrade waits, since it copies the data
 	leaseCoversStop bool // a binary is installed after Stop, and only if the lease still holds
@@ -43,6 +46,7 @@ func (k Kind) policy() policy {
 	return [...]policy{
 		Upgrade:       {handsOver: true, leaseCoversStop: true},
 		Restart:       {handsOver: true, abandonsStop: true},
+		Reboot:        {keepsAccepting: true},
 		Rollback:      {handsOver: true, forcesDrain: true, abandonsStop: true, leaseCoversStop: true},
 		LocalRollback: {forcesDrain: true, abandonsStop: true},
 	}[k]
@@ -71,9 +75,7 @@ type App struct {
 
 	busyCalls, drainCalls, stopCalls cutoff.Hook
 
-	// Only the control loop uses these fields.
-	cutTaken bool
-	canWait  bool // Busy was called since the last drain, and would delay the departure for a long request
+	cutTaken bool // only the control loop uses it
 }
 
 // Grace returns the fixed wait that replaces the drain of an application without a Drain hook, and otherwise 0.
@@ -114,55 +116,119 @@ type Departure struct {
 	app  *App
 	undo func() // nil unless clients are drained
 
-	busyFor string    // the last run or restart that the application has delayed
-	busyEnd time.Time // the limit of that delay
+	postponed postponement
+	delay     atomic.Pointer[Delay] // nil unless the application delays the departure now
 
 	mu    sync.Mutex
 	lease Lease
 }
 
 // New returns a Departure of an application that is serving.
-func New(app *App) *Departure { return &Departure{app: app} }
+func New(app *App) *Departure {
+	return &Departure{app: app, postponed: postponement{began: time.Now()}}
+}
 
-// Drain lets open requests finish, and keeps new clients waiting until Undo. cut describes the requests that the
-// restart will abort. After an error, clients are not drained. If it wraps socketcontrol.ErrWaitFirst, call Busy and
-// try again: a long request has begun since its last call.
+// Drain lets open requests finish, and keeps new clients waiting until Undo. For a hand-over or a reboot, it only makes
+// sure that no slow request is in the way. cut describes the requests that were aborted or that the restart will abort,
+// even after an error.
+//
+// After an error, clients are not drained, and the turn has failed. The text of the error continues a sentence that
+// begins with the member's name. The exception is socketcontrol.ErrWaitFirst: a request has turned out to be slow, so
+// call AskBusy, and then Drain.
 func (d *Departure) Drain(ctx context.Context, k Kind) (cut string, err error) {
 	app := d.app
 	policy := k.policy()
-	drainsAfterHandOver := app.Restart.Overlaps && policy.handsOver
 
-	switch {
-	case app.Drain == nil || drainsAfterHandOver:
+	if policy.forcesDrain {
 		d.undo = func() {}
-	case policy.forcesDrain:
-		d.undo, cut = app.forceDrain(ctx, app.DrainTimeout)
-	default:
-		undo, err := app.drain(ctx)
-		if err != nil {
-			return "", err
+		if app.Drain != nil && !app.drainsLater(policy) {
+			d.undo, cut = app.forceDrain(ctx, app.DrainTimeout)
 		}
-		d.undo = undo
+		return cut, nil
 	}
-	return cut, nil
+
+	var aborted abortedRequests
+	patience := d.postponed.patience()
+	patience.Aborted = aborted.add
+	d.undo, err = app.drain(socketcontrol.WithPatience(ctx, patience), policy)
+
+	// If the operator tries again, the requests of that time are awaited.
+	if err != nil && !errors.Is(err, socketcontrol.ErrWaitFirst) {
+		d.resetPostponement(d.postponed.id)
+	}
+	return aborted.describe(), err
 }
 
-// drain calls the Drain hook, and waits for it.
-func (a *App) drain(ctx context.Context) (undo func(), err error) {
+// drain checks the slow requests while the server still accepts. It then calls the Drain hook and waits for it, unless
+// the drain is left to a hand-over or a shutdown.
+func (a *App) drain(ctx context.Context, policy policy) (undo func(), err error) {
+	if a.seesRequests() {
+		if err := a.Restart.Control.CheckRequests(ctx, policy.keepsAccepting); err != nil {
+			return nil, drainError(err, 0)
+		}
+	}
+	if a.Drain == nil || a.drainsLater(policy) {
+		return func() {}, nil
+	}
+
 	late := fmt.Errorf("requests did not finish within %v", a.DrainTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, a.DrainTimeout, late)
 	defer cancel()
-	ctx = socketcontrol.WithPatience(ctx, a.takePatience())
 
+	began := time.Now()
 	var resume func()
 	err = a.drainCalls.CallWithin(ctx, cutoff.Drain, a.DrainTimeout, func(ctx context.Context) (err error) {
 		resume, err = a.Drain(ctx)
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, drainError(err, time.Since(began))
 	}
 	return func() { a.undoDrain(cutoff.UndoDrain, resume) }, nil
+}
+
+// drainsLater reports whether clients are left to a hand-over or a shutdown, rather than to the Drain hook.
+func (a *App) drainsLater(policy policy) bool {
+	return policy.keepsAccepting || (a.Restart.Overlaps && policy.handsOver)
+}
+
+// seesRequests reports whether the restart waits for requests in flight, and the library can list them.
+func (a *App) seesRequests() bool {
+	drains := a.Drain != nil || a.Restart.Overlaps
+	return drains && a.Restart.Control != nil
+}
+
+// drainError describes a drain that has failed with cause, after it had kept new clients waiting for stall.
+func drainError(cause error, stall time.Duration) error {
+	if stall = stall.Round(time.Second); stall > 0 {
+		return fmt.Errorf("held up new clients for %v, and could not drain its clients: %w", stall, cause)
+	}
+	return fmt.Errorf("could not drain its clients: %w", cause)
+}
+
+// abortedRequests collects the routes of the requests that a drain aborts. An application's hook may drain in another
+// goroutine.
+type abortedRequests struct {
+	mu     sync.Mutex
+	routes []string
+}
+
+func (a *abortedRequests) add(route string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.routes = append(a.routes, route)
+}
+
+// describe returns a note on the aborted requests, or "" if there are none.
+func (a *abortedRequests) describe() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.routes) == 0 {
+		return ""
+	}
+
+	routes := slices.Compact(slices.Sorted(slices.Values(a.routes)))
+	return printableLine(situation.AnnouncedCut(len(a.routes)) + ": " + strings.Join(routes, ", "))
 }
 
 // undoDrain calls resume, the function that the Drain hook has returned, unless that is nil.
@@ -179,15 +245,6 @@ func (a *App) undoDrain(use cutoff.Use, resume func()) {
 	if err != nil {
 		a.Log.Warn("cannot undo the drain; restart the server if it accepts no clients", "error", err)
 	}
-}
-
-// takePatience returns whether the departure could still wait for a long request that the next drain finds.
-func (a *App) takePatience() socketcontrol.Patience {
-	if !a.canWait {
-		return socketcontrol.CannotWait
-	}
-	a.canWait = false
-	return socketcontrol.CanWait
 }
 
 // DrainForExit drains a process that is about to exit, as in a local rollback, but within limit instead of

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
@@ -150,6 +151,10 @@ func (r *Restarter) Drained() bool { return r.drained.Load() != nil }
 //
 // The listeners are not paused. No process will inherit them, so the clients in their queues would be lost.
 func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
+	// An operator who has overruled the wait accepts that the reboot cuts all requests.
+	if !skipsBusy(v.Run.Restart) && !r.drain(ctx, departure.Reboot) {
+		return nil
+	}
 	if r.Drained() {
 		return r.recordDrained(ctx, v)
 	}

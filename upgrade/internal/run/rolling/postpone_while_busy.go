@@ -11,42 +11,44 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// askBusy returns why the restart must wait for the application or for a long request. It returns nil if nothing delays
-// the restart, the operator has skipped that check, or BusyTimeout is used up.
-func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
-	skipsBusy := slices.Contains(current.Overrides, api.CheckBusy)
-
-	// r.busy is the last answer, if that was to wait. It is reused until the polling interval of its cause has passed.
-	answerIsRecent := r.busy != nil && time.Since(r.busyAt) < r.delay.Interval
-	if answerIsRecent && !skipsBusy {
-		return r.busy
+// observeBusy notes whether the application still delays the restart current. Call it in each pass of the loop.
+func (r *Restarter) observeBusy(v *decide.View, current *tracking.Restart) {
+	id := current.ID
+	if !current.InProgress() || skipsBusy(current) {
+		id = ""
 	}
+	cutsSilent := skipsBusy(current) || r.c.UnderAlarm(v)
+	r.busy = r.departure.ObserveBusy(id, cutsSilent).Reason != ""
+}
 
-	// Forget the last answer, and any work that had outlasted BusyTimeout (overruled).
-	r.busy = nil
-	r.busyAt = time.Now()
+func skipsBusy(current *tracking.Restart) bool {
+	return slices.Contains(current.Overrides, api.CheckBusy)
+}
+
+// askBusy returns why the restart must wait for the application or for a slow request. It returns nil if nothing delays
+// the restart, the operator has skipped that check, or BusyTimeout is used up.
+func (r *Restarter) askBusy(ctx context.Context) *tracking.Waiting {
+	delay, err := r.departure.AskBusy(ctx, r.c.Record.Wake)
+	r.busy = delay.Reason != ""
+
+	// Work that has outlasted BusyTimeout is reported later, when the restart cuts it off.
 	r.overruled = ""
-	if skipsBusy {
-		r.departure.SkipBusy()
+	if errors.Is(err, departure.ErrStillBusy) {
+		r.overruled = err.Error()
+	} else if err != nil {
+		r.c.Log.Warn("the restart does not wait any longer", "because", err)
+	}
+	if !r.busy {
 		return nil
 	}
 
-	var err error
-	r.delay, err = r.departure.Busy(ctx, current.ID)
-	switch {
-	case r.delay.Reason != "":
-		r.busy = r.waiting(reasons.MemberBusy, "is busy: "+r.delay.Reason, "nothing; resume overrules it")
-		r.busy.Until = r.delay.Until.UTC()
-		r.busy.Owner = "BusyTimeout"
-	case errors.Is(err, departure.ErrStillBusy):
-		// BusyTimeout is used up. The unfinished work is reported later, when the restart cuts it off.
-		r.overruled = err.Error()
-	case err != nil:
-		r.c.Log.Warn("the restart does not wait any longer", "because", err)
-	}
-	return r.busy
+	wait := r.waiting(reasons.MemberBusy, "is busy: "+delay.Reason, "nothing; resume overrules it")
+	wait.Until = delay.Until.UTC()
+	wait.Owner = "BusyTimeout"
+	return wait
 }
 
 // waiting returns a status entry about this member for the record. text may come from a hook, and is made printable.

@@ -69,15 +69,14 @@ type Restarter struct {
 
 // An attempt is what the old process remembers about its turn in one restart.
 type attempt struct {
-	id                string
-	checkedAt, busyAt time.Time
-	busy, failure     *tracking.Waiting
-	delay             departure.Delay      // the cause of busy
-	overruled         string               // describes the work that has outlasted BusyTimeout
-	file              decide.InstalledFile // zero unless the restart has Installed
-	wasReady          bool                 // before the drain
-	soaking           bool                 // checkSkippable has returned a wait
-	failedDrains      int
+	id        string
+	checkedAt time.Time
+	failure   *tracking.Waiting
+	busy      bool                 // the application delays the restart
+	overruled string               // describes the work that has outlasted BusyTimeout
+	file      decide.InstalledFile // zero unless the restart has Installed
+	wasReady  bool                 // before the drain
+	soaking   bool                 // checkSkippable has returned a wait
 }
 
 // New returns a Restarter that has observed nothing yet.
@@ -96,6 +95,7 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	if restart.ID != r.id {
 		r.attempt = attempt{id: restart.ID} // forget the checks and failures of the last restart
 	}
+	r.observeBusy(v, restart)
 
 	local := &v.Local.Restart
 	r.observeTimes(local, restart, activeTurn)
@@ -186,7 +186,7 @@ func (r *Restarter) observeOldProcess(ctx context.Context, v *decide.View, curre
 		local.Obstacle = r.checkSkippable(ctx, current)
 		return
 	}
-	local.Obstacle = r.askBusy(ctx, current)
+	local.Obstacle = r.askBusy(ctx)
 	local.BusyLimit = r.c.App.BusyTimeout
 }
 
@@ -199,7 +199,7 @@ func (r *Restarter) Interrupt() {
 // check verifies that this member can be restarted, and sets r.failure if not. It does nothing if the last check is
 // recent, or while the application is busy.
 func (r *Restarter) check(ctx context.Context, current *tracking.Restart) {
-	if r.busy != nil || time.Since(r.checkedAt) < turn.RecheckAfter {
+	if r.busy || time.Since(r.checkedAt) < turn.RecheckAfter {
 		return
 	}
 	r.c.Life.Expect(time.Minute + 2*r.c.ProbeTimeout) // each of the hooks has ten seconds

@@ -114,19 +114,8 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 	if v.Run.Restart.Drain { // the operator has requested only a drain, and stops the server later
 		return r.leaveRotation(ctx, v)
 	}
-
-	err := r.drain(ctx)
-	if errors.Is(err, socketcontrol.ErrWaitFirst) {
-		return nil // a long request must finish first, which askBusy reports
-	}
-	if err != nil {
-		r.failedDrains++
-		if r.failedDrains >= decide.MaxAttempts {
-			r.failure = r.waiting(reasons.DrainFailed,
-				"keeps running, because it could not drain its clients: "+err.Error(),
-				"let the long requests finish, or disconnect their clients; then run restart again")
-		}
-		return fmt.Errorf("upgrade: drain for the restart: %w", err)
+	if !r.drain(ctx, departure.Restart) {
+		return nil
 	}
 	return r.requestPermission(ctx, &v)
 }
@@ -151,21 +140,29 @@ func (r *Restarter) requestPermission(ctx context.Context, v *decide.View) error
 	})
 }
 
-// drain lets open requests finish before this member restarts. The end of the rolling restart interrupts it.
-func (r *Restarter) drain(ctx context.Context) error {
+// drain lets open requests finish, and reports whether it has succeeded. If not, either a slow request must finish
+// first, which askBusy reports, or r.failure is set. The end of the rolling restart interrupts it.
+func (r *Restarter) drain(ctx context.Context, kind departure.Kind) (ok bool) {
 	r.c.Life.Expect(r.c.App.DrainTimeout + r.c.App.Grace() + r.c.Rules.RestartLease)
-	if grace := r.c.App.Grace(); grace > 0 {
-		return wait.For(ctx, grace)
+	if grace := r.c.App.Grace(); grace > 0 && kind == departure.Restart {
+		return wait.For(ctx, grace) == nil
 	}
-	ctx, cancel := context.WithCancel(ctx)
+
+	untilEnded, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		if r.c.Record.Until(ctx, ended) == nil {
+		if r.c.Record.Until(untilEnded, ended) == nil {
 			cancel()
 		}
 	}()
-	_, err := r.departure.Drain(ctx, departure.Restart)
-	return err
+	cut, err := r.departure.Drain(untilEnded, kind)
+	r.noteCut(ctx, cut)
+
+	if err != nil && untilEnded.Err() == nil && !errors.Is(err, socketcontrol.ErrWaitFirst) {
+		r.failure = r.waiting(reasons.DrainFailed, "keeps running, because it "+err.Error(),
+			"let the long requests finish, or disconnect their clients; then run the command again")
+	}
+	return err == nil
 }
 
 // stop stops the application, and reports a slow Stop hook and the work that it cuts, unless it has closed the record.

@@ -19,9 +19,7 @@ import (
 type restartRequest struct {
 	checkedAt time.Time // time of the last check that the server can start again
 	drained   bool      // clients are drained, or will be in Restart on a standalone server
-	overdue   string    // describes the requests that outlasted the drain of a rollback
-
-	failedDrains time.Duration // total length of this turn's failed drains, during which clients were not accepted
+	overdue   string    // describes the requests that the drain has aborted, or has left to the restart
 
 	unanswered      int       // consecutive requests that got no answer in time
 	unansweredNonce string    // nonce of the last unanswered request
@@ -39,7 +37,6 @@ func (t *Turn) observeRequest(local *decide.Local, run string, own *tracking.Tur
 		request.unanswered = 0
 		request.unansweredNonce = ""
 		request.retryAt = time.Time{}
-		request.failedDrains = 0
 	}
 
 	lease := t.departure.Lease()
@@ -146,59 +143,32 @@ func (t *Turn) checkAndDrain(ctx context.Context, v *decide.View) (ok bool, err 
 	return t.drain(ctx, v)
 }
 
-// drain calls the application's Drain hook to finish open requests. If the hook fails, ok is false, and drain records
-// that in the turn. In a rollback, a failure of the hook does not stop the turn.
+// drain lets open requests finish. If that fails, ok is false, and drain records the failure in the turn. The drain of
+// a rollback does not fail.
 func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
-	began := time.Now()
-	overdue, err := t.departure.Drain(t.markHang(ctx), kindOf(ctx))
+	cut, err := t.departure.Drain(t.markHang(ctx), kindOf(ctx))
+	t.editRequest(func(r *restartRequest) { r.overdue = cut })
 	if err == nil && ctx.Err() == nil {
-		t.editRequest(func(r *restartRequest) {
-			r.drained = true
-			r.overdue = overdue
-		})
+		t.editRequest(func(r *restartRequest) { r.drained = true })
 		return true, nil
 	}
 
 	t.Undrain()
-	took := time.Since(began)
-	t.editRequest(func(r *restartRequest) { r.failedDrains += took })
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	return false, t.recordFailedDrain(ctx, v, took, err)
-}
 
-// recordFailedDrain records another attempt in this member's turn after the drain has failed with cause, or fails the
-// turn after decide.MaxAttempts. took is the length of that drain.
-func (t *Turn) recordFailedDrain(ctx context.Context, v *decide.View, took time.Duration, cause error) error {
-	if errors.Is(cause, socketcontrol.ErrWaitFirst) { // waiting for a long request does not use up an attempt
-		return t.returnToPrepared(ctx, v, "keeps serving until a long request has finished", 0)
-	}
-	if v.Run.Turn(t.Self).Attempt >= decide.MaxAttempts {
-		text := "could not drain its clients: " + cause.Error()
-		if stall := t.currentRequest().failedDrains.Round(time.Second); stall > 0 {
-			text = fmt.Sprintf("held up new clients for %v in total, and %s", stall, text)
-		}
-		return t.fail(ctx, v, reasons.DrainFailed, text)
+	t.announceCut(ctx, v)
+	if !errors.Is(err, socketcontrol.ErrWaitFirst) {
+		return false, t.fail(ctx, v, reasons.DrainFailed, err.Error())
 	}
 
-	text := "clients did not finish, retrying: " + cause.Error()
-	if stall := took.Round(time.Second); stall > 0 {
-		text = fmt.Sprintf("held up new clients for %v; %s", stall, text)
-	}
-	return t.returnToPrepared(ctx, v, text, 1)
-}
-
-// returnToPrepared withdraws this member's request to restart, and adds usedAttempts to the attempts of its turn. text
-// is the line for the run's event log.
-func (t *Turn) returnToPrepared(ctx context.Context, v *decide.View, text string, usedAttempts int) error {
 	withdrawRequest := func(own *tracking.Turn) {
-		own.Attempt += usedAttempts
 		own.Asked = ""
 		own.Answer = ""
 	}
-	return t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
-		return v.TurnStep(t.Self, tracking.Prepared, text, withdrawRequest)
+	return false, t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
+		return v.TurnStep(t.Self, tracking.Prepared, "keeps serving until a long request has finished", withdrawRequest)
 	})
 }
 

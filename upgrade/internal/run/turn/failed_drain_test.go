@@ -10,17 +10,16 @@ import (
 
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// The failure of a slow drain says for how long clients were held up, and is dated at the end of the last attempt.
+// The failure of a slow drain says for how long clients were held up, and is dated at the end of that drain.
 func TestFailedDrainReportsItsStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const eachAttempt = 4 * time.Second
+		const drainTime = 4 * time.Second
 		var lastFailure time.Time
 		_, proc := Begun(t, func(c *Config) {
 			c.Drain = func(context.Context) (func(), error) {
-				time.Sleep(eachAttempt)
+				time.Sleep(drainTime)
 				lastFailure = time.Now()
 				return nil, errors.New("2 uploads go on")
 			}
@@ -31,7 +30,7 @@ func TestFailedDrainReportsItsStall(t *testing.T) {
 		must(t, err)
 		synctest.Wait()
 
-		stall := fmt.Sprintf("held up new clients for %v", decide.MaxAttempts*eachAttempt)
+		stall := fmt.Sprintf("held up new clients for %v", drainTime)
 		wantContains(t, "final state", run.FinalState, stall)
 
 		var reportedAt time.Time

@@ -102,7 +102,9 @@ func (t *Turn) newSoloTurn(s Solo) *Turn {
 	config := t.c
 	config.Checker = NewChecker(parts, checks)
 	config.permitted = s.Permitted
-	return New(parts, config)
+	soloTurn := New(parts, config)
+	soloTurn.departure = t.departure // it knows how long the application has delayed this release
+	return soloTurn
 }
 
 // doOrWait performs step in a solo turn. If there is nothing to do, it waits for the end of the grace time, or fails.

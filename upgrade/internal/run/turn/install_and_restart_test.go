@@ -16,7 +16,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // If the restart method fails while the application is still running, the old binary is restored and keeps serving.
@@ -225,7 +224,7 @@ func TestJournalFailsAfterRestart(t *testing.T) {
 	}
 }
 
-// A failed drain is repeated up to decide.MaxAttempts times, and then fails the turn.
+// A failed drain is not repeated, and fails the turn.
 func TestDrainFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		drains := 0
@@ -243,7 +242,7 @@ func TestDrainFails(t *testing.T) {
 
 		wantFailed(t, run, "DrainFailed")
 		wantContains(t, "final state", run.FinalState, "2 uploads go on")
-		wantEqual(t, "calls of Drain", drains, decide.MaxAttempts)
+		wantEqual(t, "calls of Drain", drains, 1)
 		wantInstalled(t, machine, "1.0.0")
 		wantNoLeftovers(t, machine)
 	})

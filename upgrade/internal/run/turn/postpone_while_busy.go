@@ -4,104 +4,72 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
-	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A postponement names the run that the application may delay. Only the loop uses it.
-type postponement struct {
-	run    string
-	warned bool
-}
-
-// ObserveBusy copies the last result of the Busy hook, with which the application delays its restart, to v.Local.Busy,
-// and resets it for a new run. Only the loop calls it.
+// ObserveBusy copies the delay that AskBusy has found to v.Local.Busy, for as long as it lasts. Only the loop calls it.
 func (t *Turn) ObserveBusy(v *decide.View) {
-	if run := v.Postponable(); run != t.postponed.run {
-		t.postponed = postponement{run: run}
-		t.busy.Store(nil)
+	run := v.Postponable()
+	skips := t.skipsBusy(v)
+	if skips {
+		run = ""
 	}
-	if busy := t.busy.Load(); busy != nil {
-		v.Local.Busy = *busy
-	}
+	t.showDelay(v, t.departure.ObserveBusy(run, skips || t.UnderAlarm(v)))
 }
 
-// AskBusy reports whether the restart must wait, for the application's Busy hook or for a long request. If so, it sets
-// v.Local.Busy and polls the cause in the background. After BusyTimeout, or if the hook fails, it records a warning.
-// ObserveBusy must be called first.
+// AskBusy reports whether the restart must wait, for the application's Busy hook or for a slow request. If so, it sets
+// v.Local.Busy. After BusyTimeout, or if the hook fails, it records a warning. ObserveBusy must be called first.
 func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
-	run := t.postponed.run // the run that the application may delay, or "" if there is none
-	if run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
-		t.departure.SkipBusy()
-		return false
+	delay, err := t.departure.AskBusy(ctx, t.Record.Wake)
+	if err != nil && ctx.Err() == nil && t.warnedOfBusy != v.Postponable() && t.warnOfBusy(ctx, v, err) {
+		t.warnedOfBusy = v.Postponable()
 	}
 
-	// If the hook has failed or BusyTimeout is used up, the restart goes on. Warn of that only once.
-	delay, err := t.departure.Busy(ctx, run)
-	if err != nil && ctx.Err() == nil && !t.postponed.warned {
-		text := "its upgrade goes on, although " + err.Error()
-		if errors.Is(err, departure.ErrStillBusy) {
-			t.postponed.warned = t.addCut(ctx, journal.Cut{Run: v.Run.ID, Text: text, Jobs: true})
-		} else {
-			t.postponed.warned = t.addLine(ctx, *v, decide.LineWarning, text)
-		}
+	t.showDelay(v, delay)
+	return delay.Reason != ""
+}
+
+// skipsBusy reports whether the operator or the application has skipped the check "busy".
+func (t *Turn) skipsBusy(v *decide.View) bool {
+	skipped := v.Run.Overrides
+	if v.Run.Status != tracking.Working { // a fleet member catches up
+		skipped = v.Run.Fleet.Skip
 	}
+	return slices.Contains(t.c.Checker.skipped(skipped), api.CheckBusy)
+}
+
+// showDelay adds delay to v, if there is one.
+func (t *Turn) showDelay(v *decide.View, delay departure.Delay) {
 	if delay.Reason == "" {
-		return false
+		return
 	}
-
-	busy := runstate.Busy{
-		Run:    run,
+	v.Local.Busy = runstate.Busy{
+		Run:    v.Postponable(),
 		Boot:   v.Boot,
 		Reason: delay.Reason,
 		Limit:  t.c.App.BusyTimeout,
 		Until:  delay.Until.UTC(),
 	}
-	v.Local.Busy = busy
-	t.busy.Store(&busy)
-	go t.pollBusy(ctx, &busy, delay)
-	return true
 }
 
-// pollBusy rechecks delay periodically, and keeps t.busy up to date. current is the value that the caller has stored in
-// t.busy. pollBusy clears t.busy when the cause of the delay has ended, or the delay's time is up.
-func (t *Turn) pollBusy(ctx context.Context, current *runstate.Busy, delay departure.Delay) {
-	updatedAt := time.Now()
-	for {
-		pause := min(delay.Interval, time.Until(delay.Until))
-		if err := wait.For(ctx, pause); err != nil {
-			return
-		}
-		if t.busy.Load() != current { // the loop has reset or replaced the state
-			return
-		}
-
-		reason := delay.Recheck(ctx)
-		if reason == "" || time.Until(delay.Until) <= 0 {
-			t.busy.CompareAndSwap(current, nil)
-			t.Record.Wake()
-			return
-		}
-
-		// Each change is a write to the record, so the reason changes at most once a minute.
-		if reason == current.Reason || time.Since(updatedAt) < time.Minute {
-			continue
-		}
-
-		next := *current
-		next.Reason = reason
-		swapped := t.busy.CompareAndSwap(current, &next)
-		t.Record.Wake()
-		if !swapped {
-			return
-		}
-		current = &next
-		updatedAt = time.Now()
+// warnOfBusy records that the upgrade goes on despite the warning of AskBusy, and reports whether it has succeeded.
+func (t *Turn) warnOfBusy(ctx context.Context, v *decide.View, warning error) bool {
+	text := "its upgrade goes on, although " + warning.Error()
+	if errors.Is(warning, departure.ErrStillBusy) {
+		return t.addCut(ctx, journal.Cut{Run: v.Run.ID, Text: text, Jobs: true})
 	}
+	return t.addLine(ctx, *v, decide.LineWarning, text)
+}
+
+// UnderAlarm reports whether the running binary has an alarm, on this member or in the record.
+func (p *Parts) UnderAlarm(v *decide.View) bool {
+	bake := p.journal().Bake
+	alarmedHere := bake.Alarm != "" || bake.Crashing || v.Local.Standing.Damaged != ""
+	return alarmedHere || decide.Alarmed(&v.Run, v.Local.Version)
 }

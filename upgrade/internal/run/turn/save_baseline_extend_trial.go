@@ -84,14 +84,13 @@ func (t *Turn) obstaclesToReturn(v *decide.View) reversal.Facts {
 
 	running := archive.Digest(v.Local.Digest)
 	failedHere := slices.ContainsFunc(saved.Failed, func(f journal.FailedBinary) bool { return f.Program == running })
-	alarmedHere := saved.Bake.Alarm != "" || saved.Bake.Crashing || v.Local.Standing.Damaged != ""
 
 	return reversal.Facts{
 		// Only an operator's rollback that undoes no earlier rollback may be reversed at all.
 		reversal.Disabled:     !decide.OperatorLeaves(run, v.Local.Version),
 		reversal.Withdrawn:    t.c.Checker.withdrawn(v.Local.Version),
 		reversal.Failed:       failedHere || run.Troubled == run.ID,
-		reversal.Alarmed:      alarmedHere || decide.Alarmed(run, v.Local.Version),
+		reversal.Alarmed:      t.UnderAlarm(v),
 		reversal.DataRestored: run.Rules.RestoreData,
 	}
 }

@@ -37,11 +37,10 @@ type Turn struct {
 
 	traceRemoved bool // no crashlog.Trace file exists; only the loop uses this
 
-	departure  *departure.Departure
-	commit     commitState
-	postponed  postponement
-	busy       atomic.Pointer[runstate.Busy] // nil unless the application is busy now
-	restarting atomic.Bool                   // this process is being replaced by another
+	departure    *departure.Departure
+	commit       commitState
+	warnedOfBusy string      // the run whose transcript says that it goes on despite the Busy hook
+	restarting   atomic.Bool // this process is being replaced by another
 
 	mu        sync.Mutex
 	lastSeen  runstate.Run // the run at the last Observe

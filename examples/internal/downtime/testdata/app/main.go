@@ -127,9 +127,12 @@ func routes(self *httpserver.Server) http.Handler {
 		time.Sleep(3 * time.Second)
 		fmt.Fprint(w, version)
 	})
-	mux.HandleFunc("/hang", func(w http.ResponseWriter, _ *http.Request) {
-		log.Println("a handler hangs")
-		select {}
+	mux.HandleFunc("/report", func(w http.ResponseWriter, _ *http.Request) {
+		log.Println("a report has begun")
+		for !is("has the report") {
+			time.Sleep(20 * time.Millisecond)
+		}
+		fmt.Fprint(w, version)
 	})
 	mux.HandleFunc("/feed", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/x-ndjson")

@@ -32,6 +32,8 @@ type transferServer struct {
 	control socketcontrol.Control
 	client  *http.Client
 	url     string
+
+	patience socketcontrol.Patience // of the engine that the test imitates
 }
 
 // The protocols of a transferServer.
@@ -39,6 +41,7 @@ const (
 	overHTTP1 = "HTTP1"
 	overTLS   = "TLS"
 	overHTTP2 = "HTTP2"
+	overH2C   = "h2c"
 	overUnix  = "Unix"
 )
 
@@ -49,6 +52,7 @@ func newTransferServer(t *testing.T, protocol string, c Config) *transferServer 
 	s := &transferServer{T: t, Sockets: newSockets(t, c)}
 	s.control = s.Exec().Control
 	s.control.DeclarePlainDrain()
+	s.patience = socketcontrol.Patience{Began: time.Now(), Waits: true}
 
 	network, addr := "tcp", ownAddr(t)
 	if protocol == overUnix {
@@ -63,6 +67,12 @@ func newTransferServer(t *testing.T, protocol string, c Config) *transferServer 
 		t.Fatal(err)
 	}
 
+	var cleartextHTTP2 http.Protocols
+	cleartextHTTP2.SetUnencryptedHTTP2(true)
+	if protocol == overH2C {
+		server.Config.Protocols = &cleartextHTTP2
+	}
+
 	s.url = "http://example.com"
 	if protocol == overTLS || protocol == overHTTP2 {
 		s.url = "https://example.com"
@@ -73,6 +83,9 @@ func newTransferServer(t *testing.T, protocol string, c Config) *transferServer 
 	t.Cleanup(func() { server.Config.Close() })
 
 	s.client = server.Client()
+	if protocol == overH2C {
+		s.client.Transport.(*http.Transport).Protocols = &cleartextHTTP2
+	}
 	s.client.Transport.(*http.Transport).DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, l.Addr().String())
 	}
@@ -121,6 +134,23 @@ func (s *transferServer) routes() http.Handler {
 	mux.Handle("/events", repeat(eventStreamType, never))
 	mux.Handle("/lines-until-drain", repeat("application/x-ndjson", s.Draining))
 	mux.HandleFunc("/hang", hang)
+	mux.HandleFunc("/hijack", func(w http.ResponseWriter, r *http.Request) {
+		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			defer conn.Close()
+		}
+		hang(w, r)
+	})
+	mux.HandleFunc("/poll/", func(w http.ResponseWriter, r *http.Request) {
+		<-r.Context().Done()
+		io.WriteString(w, "no news")
+		http.NewResponseController(w).Flush()
+	})
+	mux.HandleFunc("/poll-until-drain", func(_ http.ResponseWriter, r *http.Request) {
+		select {
+		case <-s.Draining():
+		case <-r.Context().Done():
+		}
+	})
 	mux.HandleFunc("/read-and-hang", func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		hang(w, r)
@@ -218,8 +248,8 @@ func (s *transferServer) transfer(path string) (stop func()) {
 	s.Helper()
 	stop = s.request(path)
 	s.until(path+" is a transfer", func() bool {
-		for _, t := range s.listTransfers() {
-			if t.Path == path {
+		for _, t := range s.listSlowRequests() {
+			if t.Path == path && !t.silent {
 				return true
 			}
 		}
@@ -228,18 +258,24 @@ func (s *transferServer) transfer(path string) (stop func()) {
 	return stop
 }
 
+// awaited returns why the engine waits.
+func (s *transferServer) awaited() string {
+	reason, _ := s.control.SlowRequests(s.patience)
+	return reason
+}
+
 func (s *transferServer) wantAwaited(want string) {
 	s.Helper()
-	got := s.control.Transfers("run")
+	got := s.awaited()
 	if want == "" && got != "" || !strings.HasSuffix(got, want) {
 		s.Errorf("the restart waits because %q, want %q", got, want)
 	}
 }
 
-// drainWith drains as the engine does, and undoes that at the end of the test.
-func (s *transferServer) drainWith(p socketcontrol.Patience) error {
-	s.control.Transfers("run")
-	undo, err := s.Drain(socketcontrol.WithPatience(s.Context(), p))
+// drainAsEngine drains as the engine does, and undoes that at the end of the test.
+func (s *transferServer) drainAsEngine() error {
+	s.awaited()
+	undo, err := s.Drain(socketcontrol.WithPatience(s.Context(), s.patience))
 	if err == nil {
 		s.Cleanup(undo)
 	}
@@ -248,7 +284,7 @@ func (s *transferServer) drainWith(p socketcontrol.Patience) error {
 
 func TestTransfersAreAwaited(t *testing.T) {
 	t.Parallel()
-	for _, protocol := range []string{overHTTP1, overTLS, overHTTP2, overUnix} {
+	for _, protocol := range []string{overHTTP1, overTLS, overHTTP2, overH2C, overUnix} {
 		for _, request := range []string{"GET /file/a", "GET /one-write", "GET /lines/a", "PUT /upload"} {
 			t.Run(protocol+" "+request, func(t *testing.T) {
 				s := newTransferServer(t, protocol, Config{})
@@ -271,9 +307,10 @@ func TestTransfersAreAwaitedWithoutTheMeter(t *testing.T) {
 			s.meter.Disable()
 			s.request("/hang")
 			s.transfer(path)
-			if got := s.control.Transfers("run"); !strings.HasSuffix(got, path) {
-				t.Errorf("the restart waits because %q", got)
+			if list := s.listSlowRequests(); !list[0].silent {
+				t.Errorf("%s counts as a transfer", list[0].Path)
 			}
+			s.wantAwaited("GET /hang and 1 other")
 		})
 	}
 }
@@ -284,8 +321,11 @@ func TestOtherRequestsAreNotAwaited(t *testing.T) {
 	for _, protocol := range []string{overHTTP1, overHTTP2} {
 		t.Run(protocol, func(t *testing.T) {
 			s := newTransferServer(t, protocol, Config{})
-			for _, path := range []string{"/hang", "/read-and-hang", "/flush-and-hang", "/events", "/own-api"} {
+			for _, path := range []string{"/events", "/deaf-events", "/own-api"} {
 				s.request(path)
+			}
+			if protocol == overHTTP1 {
+				s.request("/hijack")
 			}
 			s.transfer("/lines/later")
 			s.wantAwaited("is in progress: GET /lines/later")
@@ -298,7 +338,7 @@ func TestTailOfADownloadIsAwaited(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(s *transferServer, body io.Reader){
 		"until it is read":      func(_ *transferServer, body io.Reader) { io.Copy(io.Discard, body) },
-		"until another request": func(s *transferServer, _ io.Reader) { s.request("/hang") },
+		"until another request": func(s *transferServer, _ io.Reader) { s.request("/events") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTransferServer(t, overHTTP2, Config{})
@@ -312,7 +352,7 @@ func TestTailOfADownloadIsAwaited(t *testing.T) {
 			awaited := func() bool {
 				time.Sleep(100 * time.Millisecond)
 				io.CopyN(io.Discard, resp.Body, 8<<10)
-				return s.control.Transfers("run") != ""
+				return s.awaited() != ""
 			}
 			for range 15 { // the download has then lasted longer than Quiet
 				awaited()
@@ -320,7 +360,7 @@ func TestTailOfADownloadIsAwaited(t *testing.T) {
 			s.until("the download is awaited", awaited)
 
 			end(s, resp.Body)
-			s.until("the wait has ended", func() bool { return s.control.Transfers("run") == "" })
+			s.until("the wait has ended", func() bool { return s.awaited() == "" })
 		})
 	}
 }
@@ -342,7 +382,7 @@ func TestPingIsNoProgress(t *testing.T) {
 	s.wantAwaited("")
 }
 
-func TestStalledDownloadIsNotAwaited(t *testing.T) {
+func TestStalledDownloadIsSilent(t *testing.T) {
 	s := newTransferServer(t, overHTTP1, Config{})
 	resp, err := s.client.Get(s.url + "/file/a")
 	if err != nil {
@@ -350,20 +390,23 @@ func TestStalledDownloadIsNotAwaited(t *testing.T) {
 	}
 	defer resp.Body.Close()
 
-	s.until("the download is awaited", func() bool { return s.control.Transfers("run") != "" })
-	s.until("the download has stalled", func() bool { return s.control.Transfers("run") == "" })
+	s.until("the download is awaited", func() bool { return s.awaited() != "" })
+	s.until("the wait for it has a limit", func() bool {
+		_, until := s.control.SlowRequests(s.patience)
+		return !until.IsZero()
+	})
 }
 
 func TestSettingsThatCutDoNotWait(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]Config{
-		"CutRequests": {CutRequests: true, DrainBound: 2 * minTransferAge},
-		"CloseAfter":  {CloseAfter: time.Millisecond, DrainBound: 2 * minTransferAge},
+		"CutRequests": {CutRequests: true, DrainBound: 2 * minSlowAge},
+		"CloseAfter":  {CloseAfter: time.Millisecond, DrainBound: 2 * minSlowAge},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTransferServer(t, overHTTP1, c)
 			s.request("/file/a")
-			if err := s.drainWith(socketcontrol.CanWait); err != nil {
+			if err := s.drainAsEngine(); err != nil {
 				t.Error(err)
 			}
 		})
@@ -373,13 +416,13 @@ func TestSettingsThatCutDoNotWait(t *testing.T) {
 func TestOnlyAMethodThatDrainsWaits(t *testing.T) {
 	s := newTransferServer(t, overHTTP1, Config{})
 	s.transfer("/file/a")
-	s.Draining() // a hand-over has no second drain with which to test the download
 
 	nothing := func(context.Context) error { return nil }
-	if got := s.HandOver(HandOverConfig{}).Control.Transfers("run"); got != "" {
+	if got, _ := s.HandOver(HandOverConfig{}).Control.SlowRequests(s.patience); got != "" {
 		t.Errorf("a hand-over waits because %s", got)
 	}
-	if s.HandOver(HandOverConfig{Release: nothing, Reacquire: nothing}).Control.Transfers("run") == "" {
+	withRelease := s.HandOver(HandOverConfig{Release: nothing, Reacquire: nothing})
+	if got, _ := withRelease.Control.SlowRequests(s.patience); got == "" {
 		t.Error("a hand-over with Release does not wait")
 	}
 }
@@ -392,18 +435,9 @@ func TestOverlappingTransfersEndTheWait(t *testing.T) {
 
 	s.transfer("/lines/second")
 	stopFirst()
-	if s.listTransfers()[0].Age < limits.DefaultDrainBound { // a slow machine may have made it too long
+	if s.listSlowRequests()[0].Age < limits.DefaultDrainBound { // a slow machine may have made it too long
 		s.wantAwaited("")
 	}
-}
-
-func TestRaisedDrainBoundAcceptsOverlap(t *testing.T) {
-	s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
-	s.transfer("/lines/first")
-	s.wantAwaited("GET /lines/first")
-
-	s.transfer("/lines/second")
-	s.wantAwaited("")
 }
 
 func TestLaterTransferThatIsTooLongIsAwaited(t *testing.T) {
@@ -420,7 +454,7 @@ func TestLaterTransferThatIsTooLongIsAwaited(t *testing.T) {
 func TestHeaderGivesNoEstimate(t *testing.T) {
 	s := newTransferServer(t, overHTTP1, Config{})
 	s.transfer("/late-body")
-	if left := s.listTransfers()[0].left; left != 0 {
+	if left := s.listSlowRequests()[0].left; left != 0 {
 		t.Errorf("it is expected to need %v", left)
 	}
 }
@@ -432,7 +466,7 @@ func TestDrainGivesUpForANewTransfer(t *testing.T) {
 		t.Run(path, func(t *testing.T) {
 			s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
 			s.request(path)
-			if err := s.drainWith(socketcontrol.CanWait); !errors.Is(err, socketcontrol.ErrWaitFirst) {
+			if err := s.drainAsEngine(); !errors.Is(err, socketcontrol.ErrWaitFirst) {
 				t.Fatal(err)
 			}
 			s.wantAwaited(path)
@@ -447,7 +481,7 @@ func TestStreamThatEndsAtDrainingIsDrained(t *testing.T) {
 			s := newTransferServer(t, overHTTP2, Config{DrainBound: forever})
 			s.transfer(path)
 			s.wantAwaited("")
-			if err := s.drainWith(socketcontrol.CanWait); err != nil {
+			if err := s.drainAsEngine(); err != nil {
 				t.Error(err)
 			}
 		})
@@ -461,7 +495,7 @@ func TestTransferThatIgnoresDrainingIsAwaited(t *testing.T) {
 			s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
 			s.request("/lines-until-drain")
 			s.transfer(path)
-			if err := s.drainWith(socketcontrol.CanWait); !errors.Is(err, socketcontrol.ErrWaitFirst) {
+			if err := s.drainAsEngine(); !errors.Is(err, socketcontrol.ErrWaitFirst) {
 				t.Fatal(err)
 			}
 			s.wantAwaited("is in progress: GET " + path)
@@ -471,7 +505,7 @@ func TestTransferThatIgnoresDrainingIsAwaited(t *testing.T) {
 
 func TestOwnDrainHookMayEndTransfers(t *testing.T) {
 	s := newTransferServer(t, overHTTP1, Config{})
-	s.transfers.plainDrain.Store(false)
+	s.slow.plainDrain.Store(false)
 	s.transfer("/lines/a")
 	s.wantAwaited("")
 }
@@ -479,20 +513,25 @@ func TestOwnDrainHookMayEndTransfers(t *testing.T) {
 func TestDrainThatCannotWait(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		path     string
-		patience socketcontrol.Patience
-		pauses   bool
+		path   string
+		engine bool
+		pauses bool
 	}{
-		"a hopeless download":   {path: "/file/a", patience: socketcontrol.CannotWait, pauses: false},
-		"a stream that may end": {path: "/lines/a", patience: socketcontrol.CannotWait, pauses: true},
-		"without the engine":    {path: "/file/a", patience: socketcontrol.Unknown, pauses: true},
+		"a download that is too long": {path: "/file/a", engine: true, pauses: false},
+		"a stream that may end":       {path: "/lines/a", engine: true, pauses: true},
+		"without the engine":          {path: "/file/a", engine: false, pauses: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTransferServer(t, overHTTP1, Config{DrainBound: time.Second})
+			s.slow.usesDraining.Store(c.path == "/lines/a")
 			s.transfer(c.path)
 			draining := s.control.Draining()
 
-			err := s.drainWith(c.patience)
+			ctx := t.Context()
+			if c.engine {
+				ctx = socketcontrol.WithPatience(ctx, socketcontrol.Patience{Began: time.Now()})
+			}
+			_, err := s.Drain(ctx)
 			if !errors.As(err, new(*busyError)) {
 				t.Fatal(err)
 			}
@@ -515,7 +554,7 @@ func TestEventStreamsEndByDefault(t *testing.T) {
 			t.Run(protocol+path, func(t *testing.T) {
 				s := newTransferServer(t, protocol, Config{DrainBound: forever})
 				s.request(path)
-				if err := s.drainWith(socketcontrol.CanWait); err != nil {
+				if err := s.drainAsEngine(); err != nil {
 					t.Error(err)
 				}
 			})
@@ -528,7 +567,7 @@ func TestEventStreamDoesNotCutItsNeighbour(t *testing.T) {
 	s := newTransferServer(t, overHTTP2, Config{DrainBound: time.Second, Quiet: time.Millisecond})
 	s.request("/deaf-events")
 	s.request("/hang")
-	if err := s.drainWith(socketcontrol.CanWait); !errors.As(err, new(*busyError)) || !s.serves("/hang") {
+	if _, err := s.Drain(t.Context()); !errors.As(err, new(*busyError)) || !s.serves("/hang") {
 		t.Errorf("the drain ends with %v", err)
 	}
 }
