@@ -113,6 +113,7 @@ func (o *Orchestrator) localReport() peerapi.Report {
 		Old:             o.old.Running(),
 		Damaged:         o.integrity.Damaged(),
 		Restore:         o.integrity.Restore(),
+		FailsRequests:   len(o.canary.OnlyFailing()) > 0,
 		Packaged:        o.isPackaged(),
 		CommittingSince: o.turn.CommittingSince(),
 		Startable:       o.c.Startable != nil && !slices.Contains(o.c.SkipChecks, api.CheckNextStart),

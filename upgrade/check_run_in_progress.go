@@ -35,7 +35,7 @@ func checkIdle(v *decide.View, opt api.CheckOptions, rel *archive.Release) api.C
 		return check
 	}
 
-	if run.Restart.InProgress() {
+	if situation.BlocksUpgrades(run.Restart) {
 		check.Result = api.Fail
 		check.Title = "A " + situation.RestartName(run.Restart) + " is in progress."
 		check.Fix = api.Fix{Text: "wait until it has ended, or cancel it"}

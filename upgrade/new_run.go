@@ -58,7 +58,7 @@ func markStarted(v *decide.View, run *runstate.Run, request *decide.Launch, plan
 	run.Overrides = request.Skip
 	run.Plan = plan.ID
 	run.Forgotten = plan.Forgotten
-	run.Restart = v.Reservation()
+	v.CarryReservation(run)
 	run.Superseded = ""
 
 	// Prefer the binary's own spelling of its version.

@@ -268,7 +268,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 // newStagingRun returns the run that stages an uploaded archive, and replaces the run in v.
 func (o *Orchestrator) newStagingRun(v *decide.View, id string, uploaded runstate.Archive,
 	opt api.StageOptions) runstate.Run {
-	return runstate.Run{
+	run := runstate.Run{
 		ID:        id,
 		Kind:      tracking.KindUpgrade,
 		Status:    tracking.Staging,
@@ -286,6 +286,13 @@ func (o *Orchestrator) newStagingRun(v *decide.View, id string, uploaded runstat
 		Fleet:    v.Run.Fleet,
 		Rejected: v.Rejected(),
 	}
+
+	// A held member keeps the others from restarting until the upgrade starts.
+	if v.Run.Restart.InProgress() {
+		run.Restart = v.Run.Restart
+		run.Leaving = v.Run.Leaving
+	}
+	return run
 }
 
 // awaitStaged waits until every member holds the archive of the run with the given ID. If a member lacks the free

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // admitUpload decides whether an upload may proceed in the state v. It returns nil, nil if so, and a refusal if the
@@ -23,8 +24,8 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 	if run.GoesBack() {
 		return nil, refuseCancelling(run)
 	}
-	if err := v.Restarting(); err != nil {
-		return nil, err
+	if situation.BlocksUpgrades(run.Restart) {
+		return nil, v.Restarting()
 	}
 
 	if holdsArchive(run) {
@@ -98,7 +99,7 @@ func replaces(run string, r *runstate.Run) bool {
 func (o *Orchestrator) makeWayForUpload(ctx context.Context, v *decide.View, d archive.Digest,
 	opt api.StageOptions) error {
 	run := &v.Run
-	if run.Restart.InProgress() { // a rolling restart or a drain has to end first
+	if situation.BlocksUpgrades(run.Restart) { // a rolling restart or a drain has to end first
 		return v.Restarting()
 	}
 

@@ -108,6 +108,7 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 		l.result.existingID = v.Run.ID
 		return nil, err
 	}
+	v = v.WithoutHeldRestart()
 	if err := v.Restarting(); err != nil { // a rolling restart or a drain is in progress
 		return nil, err
 	}
@@ -158,6 +159,8 @@ func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request d
 	if v.Run.Restart.InProgress() && v.Holder() == "" {
 		return nil, l.preemptRestart(ctx, request.By)
 	}
+
+	v = v.WithoutHeldRestart()
 
 	// The rollback is a new one. Its target could be wrong if a healthy member has not reported its version.
 	if err := requireVersions(&v, reports, request.Forget); err != nil {

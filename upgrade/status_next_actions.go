@@ -14,7 +14,9 @@ import (
 // for disabled upgrades.
 func (o *Orchestrator) offeredActions(v *decide.View, status *Status, duplicated []string) []string {
 	actions := nextActions(v, status, duplicated)
-	if situation.Restarts(status) {
+	if situation.HeldMember(status.RollingRestart) != "" {
+		actions = decide.Union(actions, []string{"resume", "cancel"})
+	} else if situation.Restarts(status) {
 		// During a rolling restart or a drain, an operator can only roll back or cancel.
 		actions = slices.DeleteFunc(actions, func(verb string) bool { return verb != "rollback" })
 		actions = append(actions, "cancel")

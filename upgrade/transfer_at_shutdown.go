@@ -39,8 +39,9 @@ func (o *Orchestrator) leaveWhenDone(ctx context.Context) (await func()) {
 	}
 }
 
-// leave prepares the cluster for the shutdown of this member. It warns if the others cannot spare the member, and
-// transfers its leadership. Nothing can prevent the shutdown, so leave reports problems only in the log.
+// leave prepares the cluster for the shutdown of this member. It records the stop if the member is drained, warns if
+// the others cannot spare it, and transfers its leadership. Nothing can prevent the shutdown, so leave reports problems
+// only in the log.
 func (o *Orchestrator) leave(ctx context.Context) {
 	if !o.leavesCluster() {
 		return
@@ -48,6 +49,8 @@ func (o *Orchestrator) leave(ctx context.Context) {
 
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
+	o.rolling.NoteStop(ctx, o.lastRun())
+
 	asking, stopAsking := context.WithTimeout(ctx, leaveAskTimeout)
 	defer stopAsking()
 

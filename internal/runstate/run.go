@@ -213,6 +213,9 @@ type Run struct {
 	// Restart is the last rolling restart since this run began, or nil.
 	Restart *tracking.Restart `json:"rolling_restart,omitempty"`
 
+	// Leaving describes the process that the turn of Restart replaces.
+	Leaving Leaving `json:"leaving,omitzero"`
+
 	// Superseded equals ID once a [tracking.Restart] with Installed has begun. The members need no longer run this
 	// run's version.
 	Superseded string `json:"superseded,omitempty"`

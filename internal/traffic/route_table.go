@@ -13,6 +13,7 @@ type table struct {
 	routes  map[string]*route
 	other   *route
 	methods node
+	masked  bool // some names are masked
 }
 
 // A node is a path segment in the tree of routes.
@@ -21,12 +22,14 @@ type node struct {
 	words        []*node // a few comparisons cost less than a map
 	id, variable *node
 	exact, rest  *route
+	masked       bool // some of words are masked
 }
 
 // newTable builds the lookup tree for routes. other counts the requests that match none of them.
 func newTable(routes map[string]*route, other *route) *table {
 	t := &table{routes: routes, other: other}
 	for _, name := range slices.Sorted(maps.Keys(routes)) { // a pattern replaces a learned name of the same shape
+		t.masked = t.masked || IsMasked(name)
 		if IsHTTP(name) {
 			method, path, _ := strings.Cut(name, " ")
 			t.methods.add(method).insert(path, routes[name])
@@ -48,6 +51,7 @@ func (n *node) add(segment string) *node {
 		n.variable = child
 	default:
 		n.words = append(n.words, child)
+		n.masked = n.masked || IsMasked(segment)
 	}
 	return child
 }
@@ -107,6 +111,9 @@ func (n *node) match(path string) (r *route) {
 	if len(n.words) > 0 {
 		r = n.word(segment).match(deeper)
 	}
+	if r == nil && n.masked {
+		r = n.word(maskWord(segment)).match(deeper)
+	}
 	if r == nil && n.id != nil && isID(segment, deeper == "") {
 		r = n.id.match(deeper)
 	}
@@ -119,6 +126,9 @@ func (n *node) match(path string) (r *route) {
 // find returns the counters for a request's route, or the catch-all counters if no route matches. For work other than
 // HTTP, method is "" and path is the name of the route.
 func (t *table) find(method, path string) *route {
+	if method == "" && t.masked {
+		return cmp.Or(t.routes[path], t.routes[maskWord(path)], t.other)
+	}
 	if method == "" {
 		return cmp.Or(t.routes[path], t.other)
 	}

@@ -99,7 +99,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 // resumedText describes the effect of a resume request, given the status after it.
 func resumedText(now *api.Status) string {
 	if now.RollingRestart.InProgress() {
-		return "the rolling restart continues"
+		return "the " + term.Clean(situation.RestartName(now.RollingRestart)) + " continues"
 	}
 	if now.Run != nil && lastResume(now) == "run.resumed" && !situation.Working(now) {
 		return "the alarm is overruled"

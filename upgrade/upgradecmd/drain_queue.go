@@ -84,8 +84,10 @@ func describeWait(refusal *api.Refusal) string {
 func (s *session) requestRollback(ctx context.Context, c client, before *api.Status,
 	opt api.RollbackOptions) (string, error) {
 	run, err := c.Rollback(ctx, opt)
-	if holder := situation.Holder(before.RollingRestart); err == nil && holder != "" && before.Fleet == nil {
-		s.warn(term.Clean(holder) + " is drained, and keeps its version; repeat the rollback once it is back")
+	holder := situation.Holder(before.RollingRestart)
+	leftOut := holder != "" && situation.HeldMember(before.RollingRestart) == "" && before.Fleet == nil
+	if err == nil && leftOut {
+		s.warn(term.Clean(holder) + " is drained, and rolls back when it returns")
 	}
 
 	blocked := asRefusal(err)

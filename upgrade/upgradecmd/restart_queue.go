@@ -35,7 +35,9 @@ func (s *session) requestRestart(ctx context.Context, c client, now *api.Status,
 
 		// Wait for the other restart. If it has already failed, waitForRestart returns that failure at once.
 		failedMeanwhile := isNew && !situation.RestartSucceeded(other)
-		if other.InProgress() || failedMeanwhile {
+		restartsHeld := situation.RestartsMember(opts.Members, situation.HeldMember(other))
+		blocked := other.InProgress() && !restartsHeld
+		if blocked || failedMeanwhile {
 			if err := s.waitForRestart(ctx, c, now); err != nil {
 				return err
 			}
@@ -189,7 +191,7 @@ func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (a
 	if s.ignoresDrain(&now) { // check and plan do not wait for a drain, which may last for hours
 		return now, nil
 	}
-	if !now.RollingRestart.InProgress() {
+	if !situation.BlocksUpgrades(now.RollingRestart) {
 		return now, nil
 	}
 

@@ -121,6 +121,11 @@ var errTerminated = errors.New("terminated")
 // keeps answering other members until it is replaced or End is called.
 func (p *Proc) Terminate() {
 	p.Guard.AskedToEnd()
+	p.Fails()
+}
+
+// Fails is like Terminate, but simulates an application that shuts down because of an error.
+func (p *Proc) Fails() {
 	p.lingers.Store(true)
 	p.Kill(errTerminated)
 	<-p.Ended

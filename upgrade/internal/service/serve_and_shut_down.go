@@ -230,7 +230,11 @@ func (r *running) serve(shutdownRequest context.Context) error {
 	for _, serve := range r.app.Servers {
 		go func() {
 			err := serve()
-			cancel(r.afterServer(ctx, err))
+			cause := r.afterServer(ctx, err)
+			if ctx.Err() == nil { // the engine is about to ask whether its end is intended
+				_ = r.noteWhyServingEnded(shutdownRequest, cause)
+			}
+			cancel(cause)
 		}()
 	}
 	if r.commands != nil {

@@ -58,6 +58,11 @@ type Analyzer struct {
 	service service
 	saved   rule.Baseline // the last one that was written for the next binary
 	current *comparison   // nil unless the journal gives this process a role
+
+	// See served_routes.go.
+	expected      rule.Expected
+	expectedNames []string
+	wasReady      bool // at the last sample
 }
 
 // New returns an Analyzer that has measured nothing yet.
@@ -191,6 +196,7 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 
 	// Collect the baseline for the next binary.
 	ready := a.c.Ready()
+	a.checkExpected(s, ready)
 	total, merged := a.history.Add(s, ready)
 	a.c.Meter.Merge(merged) // the meter must count by the same routes as the history
 	if ready {

@@ -36,7 +36,8 @@ type Started struct {
 	At       time.Time
 	Booted   bool // set by Boot: Program is the executable of this process
 
-	ProcessID string // outlasts an exec; "" for a simulated process
+	ProcessID   string // outlasts an exec; "" for a simulated process
+	MachineBoot string // changes when the machine boots; "" if unknown
 
 	UpgradedFrom            string
 	PutBackFrom, PutBackWhy string
@@ -113,6 +114,7 @@ func Boot(id Identity, back RestoreFunc) (*Started, error) {
 	s.Privileges = PrivilegesOf(program)
 	s.Booted = true
 	s.ProcessID = processID()
+	s.MachineBoot = machineBoot()
 	s.Trial.booted = s.At
 	replica.OnEveryApply(s.NoteApply)
 

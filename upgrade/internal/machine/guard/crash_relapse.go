@@ -14,9 +14,14 @@ import (
 // processID returns a unique identifier of this process, which stays the same across an exec. Without /proc it is only
 // the PID.
 func processID() string {
-	bootID, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	startTime := procstat.Read("/proc/self").StartTime // a container has the same PID at each start
-	return fmt.Sprint(os.Getpid(), " ", startTime, " ", strings.TrimSpace(string(bootID)))
+	return fmt.Sprint(os.Getpid(), " ", startTime, " ", machineBoot())
+}
+
+// machineBoot returns the ID that the kernel has chosen at its boot, or "" without /proc.
+func machineBoot() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return strings.TrimSpace(string(id))
 }
 
 // isExecOf reports whether this start is an exec of the process that the journal names. Such a start does not count as

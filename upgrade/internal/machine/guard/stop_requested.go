@@ -173,3 +173,19 @@ func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 		}
 	})
 }
+
+// StopWasRequested reports whether the shutdown that has just begun was requested, rather than caused by an error. It
+// assumes so if the application does not report such requests.
+func (s *Started) StopWasRequested() bool {
+	simulated := s.Process.Start != nil // its crash ends Run too
+	reportsStops := s.reportsStops.Load() || simulated
+	return !reportsStops || s.AwaitEnding()
+}
+
+// AwaitEnding is like Ending, but allows a moment for the application to report the request in another goroutine.
+func (s *Started) AwaitEnding() bool {
+	for tries := 0; tries < 20 && !s.Ending(); tries++ {
+		time.Sleep(10 * time.Millisecond)
+	}
+	return s.Ending()
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 const autoBy = decide.ByPolicy
@@ -313,7 +314,7 @@ func (x *facts) whyClusterNotReady() *tracking.Waiting {
 // one has begun. It returns nil if it need not.
 func (x *facts) whyOperatorGoesFirst(latest *feed.Release) *tracking.Waiting {
 	switch {
-	case x.run.Restart.InProgress():
+	case situation.BlocksUpgrades(x.run.Restart):
 		return waiting(reasons.RestartInProgress, "", "a rolling restart is in progress")
 	case x.staged() && x.run.By != autoBy:
 		return waiting(reasons.AlreadyStaged, "start it, or unstage it",

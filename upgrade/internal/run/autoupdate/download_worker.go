@@ -143,7 +143,7 @@ func (f *Follower) storeJobResult(ctx context.Context, j *job) error {
 func (f *Follower) awaitSurvey(ctx context.Context) (*survey, error) {
 	for {
 		s, err := f.survey(ctx)
-		if err == nil && !s.run.Restart.InProgress() {
+		if err == nil && !situation.BlocksUpgrades(s.run.Restart) {
 			return s, nil
 		}
 		if ended := wait.For(ctx, time.Second); ended != nil {

@@ -94,7 +94,7 @@ func (x *facts) resolve(version string) (*feed.Release, *tracking.Waiting) {
 // archive that is already staged.
 func (s *survey) checkConflict(j job) error {
 	run := &s.run
-	if run.Restart.InProgress() {
+	if situation.BlocksUpgrades(run.Restart) {
 		return s.view.Restarting()
 	}
 	if j.By != autoBy && s.view.Replaceable() { // autoBy stands for the update policy

@@ -232,13 +232,7 @@ const leaveTimeout = 3 * time.Second
 // exitIsDeliberate reports whether this shutdown should count as leaving the fleet. It returns false for a binary on
 // trial that exits without being asked to: that is a failure, and must not be mistaken for scaling in.
 func (m *Member) exitIsDeliberate() bool {
-	for range 20 { // the application reports the request in another goroutine
-		if !m.started.OnTrial() || m.started.Ending() {
-			return true
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	return false
+	return !m.started.OnTrial() || m.started.AwaitEnding()
 }
 
 // leaveRun releases what this departing member holds in the run, such as its turn, and notifies the affected members.

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 const bySupervisor = "restart the members through your supervisor, one at a time"
@@ -35,19 +36,21 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		v.Self: r.c.Health.Failing(ctx) || mayKeepExiting(v, v.Self, time.Since(r.c.Started.At)),
 	}
 	upToDate := map[string]bool{v.Self: r.c.Binaries.AtPath(ctx) == ""}
+	failing := map[string]bool{v.Self: len(r.c.Canary.OnlyFailing()) > 0}
 	for _, report := range others {
+		failing[report.Member] = report.FailsRequests
 		unready[report.Member] = !report.Ready || mayKeepExiting(v, report.Member, report.Uptime)
 		upToDate[report.Member] = report.AtPath == ""
 		if v.Fleet && v.OnTrial(report.Member) {
 			// In a fleet, v knows of a trial from the record, even if the report does not mention it.
 			report.OnTrial = true
 		}
-		if err := r.checkReport(&report, includes(want, report.Member), want); err != nil {
+		if err := r.checkReport(&report, situation.RestartsMember(want.Named, report.Member), want); err != nil {
 			return err
 		}
 	}
 
-	want.Pending = safestRestartOrder(want, unready, upToDate)
+	want.Pending = safestRestartOrder(want, unready, failing, upToDate)
 
 	if needsOthersReady(v, want, unready) {
 		if err := checkOthersReady(v, want, unready); err != nil {
@@ -72,7 +75,7 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 // Objection returns why this member could not start again in the restart want, which another member is about to begin.
 // It returns nil if it could, or cannot tell.
 func (r *Restarter) Objection(ctx context.Context, want *tracking.Restart) *peer.Objection {
-	if !includes(want, r.c.Self) || r.c.BeforeStart {
+	if !situation.RestartsMember(want.Named, r.c.Self) || r.c.BeforeStart {
 		return nil
 	}
 
@@ -94,12 +97,12 @@ func needsOthersReady(v *decide.View, want *tracking.Restart, unready map[string
 }
 
 // safestRestartOrder returns want.Pending, reordered so that a repeated attempt with a bad setting or package harms no
-// further member. Unready members go first. If want starts the installed files, the members in upToDate, which already
-// run theirs, come next.
-func safestRestartOrder(want *tracking.Restart, unready, upToDate map[string]bool) []string {
+// further member. Members that are unready or failing their requests go first. If want starts the installed files, the
+// members in upToDate, which already run theirs, come next.
+func safestRestartOrder(want *tracking.Restart, unready, failing, upToDate map[string]bool) []string {
 	var first, second []string
 	for _, id := range want.Pending {
-		if unready[id] {
+		if unready[id] || failing[id] {
 			first = append(first, id)
 		} else if want.Installed && upToDate[id] {
 			second = append(second, id)
@@ -112,7 +115,7 @@ func safestRestartOrder(want *tracking.Restart, unready, upToDate map[string]boo
 // members that have the same installed file.
 func (r *Restarter) checkSelfNamingHolders(ctx context.Context, v *decide.View, want *tracking.Restart) error {
 	var file decide.InstalledFile
-	err := r.checkSelf(ctx, includes(want, v.Self), want, &file)
+	err := r.checkSelf(ctx, situation.RestartsMember(want.Named, v.Self), want, &file)
 	var refusal *api.Refusal
 	if errors.As(err, &refusal) {
 		refusal.Message += r.describeHolders(ctx, *v, file.Digest, v.Self)
@@ -120,16 +123,11 @@ func (r *Restarter) checkSelfNamingHolders(ctx context.Context, v *decide.View, 
 	return err
 }
 
-// includes reports whether restart applies to the member id.
-func includes(restart *tracking.Restart, id string) bool {
-	return len(restart.Named) == 0 || slices.Contains(restart.Named, id)
-}
-
 // checkOthersReady returns a refusal if a member that want leaves out is unready.
 func checkOthersReady(v *decide.View, want *tracking.Restart, unready map[string]bool) error {
 	for _, member := range v.Members {
 		id := string(member.ID)
-		if unready[id] && !includes(want, id) {
+		if unready[id] && !situation.RestartsMember(want.Named, id) {
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id,
 				Message: id + " is not ready or has only just recovered, " +
 					"and the restart would take another member out of service",
@@ -236,6 +234,11 @@ func (r *Restarter) checkReport(report *peerapi.Report, restarts bool, want *tra
 	if report.OnTrial {
 		return refuseMember(report, api.Conflict, reasons.OnTrial,
 			"has a binary on trial, and may still roll back", "wait until the trial has ended")
+	}
+	if report.FailsRequests && !restarts && !slices.Contains(want.Overrides, api.CheckCanary) {
+		return refuseMember(report, api.NotReady, reasons.MemberUnhealthy,
+			"only fails requests that it served before its restart, and the same cause may break the next member",
+			"fix and restart "+report.Member+" first; or use --skip-check "+api.CheckCanary)
 	}
 	if want.Drain {
 		// A drain needs no further check here. The member checks its own file in its turn, and a drain during a bake

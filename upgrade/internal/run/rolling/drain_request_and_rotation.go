@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // This file has the parts of a drain: a turn in which someone else stops the process.
@@ -42,7 +43,7 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 
 	var begins bool
 	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
-		begins = !v.Drains(member)
+		begins = !v.Drains(member) || situation.HeldMember(v.Run.Restart) == member
 		if begins {
 			// The first request only begins the drain.
 			return r.beginDrain(ctx, v, want, opt.Follows)
@@ -180,8 +181,27 @@ func (r *Restarter) recordDrained(ctx context.Context, v decide.View) error {
 		// ReadRun supplies only the run.
 		fresh.Now = time.Now().UTC()
 		fresh.Local = v.Local
-		return fresh.AskRestart(r.id, "", 0), nil
+		return fresh.AskRestart(r.id, "", 0, r.servedRoutes(v.Run.Restart)), nil
 	})
+}
+
+// NoteStop is called when this process begins to shut down. If it is drained and was asked to stop, NoteStop records
+// that, so that the next process counts as the member's return. last is the last run that this process has seen.
+func (r *Restarter) NoteStop(ctx context.Context, last runstate.Run) {
+	if situation.DrainedMember(last.Restart) != r.c.Self || !last.Restart.InProgress() {
+		return
+	}
+	if !r.c.Started.StopWasRequested() {
+		return
+	}
+
+	err := r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*runstate.Run, error) {
+		return v.NoteRequestedStop(r.servedRoutes(last.Restart)), nil
+	})
+	if err != nil {
+		r.c.Log.Warn("cannot record the stop of this drained member", "error", err,
+			"do", "if it is still drained after its start, stop it again, or return it to service with cancel")
+	}
 }
 
 // returnToRotation lets the health route pass again after a drain.

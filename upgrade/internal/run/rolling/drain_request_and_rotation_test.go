@@ -379,6 +379,8 @@ func TestReservation(t *testing.T) {
 		mustDrain(t, f.At("m2"))
 
 		broken.Store(true)
+		reboot(f, "m2", time.Second)
+		time.Sleep(time.Minute)
 		for range 5 {
 			f.At("m2").Dies()
 			time.Sleep(time.Minute)

@@ -2,13 +2,17 @@ package rolling
 
 import (
 	"context"
+	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/replica"
-	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -40,41 +44,60 @@ func (r *Restarter) observeNewProcess(ctx context.Context, v *decide.View, curre
 	if current.Installed && current.Turn.Digest == v.Local.Digest {
 		r.recordReadable(ctx, v, current.Turn.From)
 	}
-	v.Local.Restart.Obstacle = r.checkNewProcess(ctx, current)
+	v.Local.Restart.Obstacle = r.checkNewProcess(ctx, current, v.Leaving().Routes)
 	if r.c.Started.Booted && replica.Advancing() {
 		v.Local.Restart.Replayed = time.Since(r.c.Started.At)
 	}
 }
 
-// checkNewProcess returns why this newly restarted process is not ready, or nil if it is. It sets r.confirmed once the
-// process has been ready for MinHealthy.
-func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
+// checkNewProcess returns what keeps this newly restarted process from passing the health gate, or nil if only time is
+// missing. routes are those that the old process served. It sets r.confirmed once the process has passed.
+func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Restart,
+	routes []runstate.ServedRoute) *tracking.Waiting {
 	if r.confirmed {
 		return nil
 	}
-	ctx, cancel := wait.Within(ctx, limits.ReadyTimeout)
-	defer cancel()
+	r.c.Canary.Expect(routes)
 
-	notReady := func(reason, state string, err error) *tracking.Waiting {
-		r.readySince = time.Time{}
-		return r.waiting(reason, "has a new process that "+state+": "+err.Error(), "look at the log of "+r.c.Self)
-	}
-	if err := r.c.Cluster.Sync(ctx); err != nil {
-		return notReady(reasons.CatchingUp, "is catching up", err)
-	}
-	if err := r.c.Health.Ready(ctx); err != nil {
-		return notReady(reasons.ReadyHookNotReady, "is not ready", err)
-	}
-
-	if r.readySince.IsZero() {
-		r.readySince = time.Now()
-	}
 	minHealthy := current.Rules.MinHealthy
 	if current.Wish == tracking.Cancel { // a cancelled restart must end soon, since a rollback may be waiting
 		minHealthy = min(minHealthy, decide.CancelGrace)
 	}
 
+	reason, problem := r.c.CheckServing(ctx, turn.HealthCriteria{InCluster: true, MustBeReady: true})
+	soaked := r.soak.Note(reason == "", minHealthy)
+	if reason != "" {
+		return r.waiting(reason, "has a new process that "+problem.Why, "look at the log of "+r.c.Self)
+	}
+
 	// r.withdrawn is done once this process exits in favor of its predecessor. Such a process is never confirmed.
-	r.confirmed = time.Since(r.readySince) >= minHealthy && r.withdrawn.Err() == nil
+	if !soaked || r.withdrawn.Err() != nil {
+		return nil
+	}
+
+	if failing := r.c.Canary.OnlyFailing(); len(failing) > 0 {
+		return r.waiting(reasons.RequestsFail,
+			"has restarted, and since then only fails or hangs on "+describeRoutes(failing)+" that it served before",
+			"look at the log of "+r.c.Self+", fix the cause, and restart it; or accept it with resume")
+	}
+	r.c.Canary.Expect(nil)
+	r.confirmed = true
 	return nil
+}
+
+// describeRoutes counts the routes with the given names, and names the first that is not masked.
+func describeRoutes(names []string) string {
+	text := humanize.Count(len(names), "route", "routes")
+	if named := slices.DeleteFunc(names, traffic.IsMasked); len(named) > 0 {
+		text += " (" + named[0] + ")"
+	}
+	return text
+}
+
+// servedRoutes returns the routes that the next process of this member has to serve in the restart current.
+func (r *Restarter) servedRoutes(current *tracking.Restart) []runstate.ServedRoute {
+	if slices.Contains(current.Overrides, api.CheckCanary) {
+		return nil
+	}
+	return r.c.Canary.ServedRoutes()
 }

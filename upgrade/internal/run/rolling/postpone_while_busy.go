@@ -1,6 +1,7 @@
 package rolling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,12 +17,35 @@ import (
 
 // observeBusy notes whether the application still delays the restart current. Call it in each pass of the loop.
 func (r *Restarter) observeBusy(v *decide.View, current *tracking.Restart) {
-	id := current.ID
-	if !current.InProgress() || skipsBusy(current) {
+	id := r.series.observe(current)
+	if skipsBusy(current) {
 		id = ""
 	}
 	cutsSilent := skipsBusy(current) || r.c.UnderAlarm(v)
 	r.busy = r.departure.ObserveBusy(id, cutsSilent).Reason != ""
+}
+
+// A drainSeries is a sequence of drains that follow each other closely. A busy member that lets others go first begins
+// several drains, which must share one BusyTimeout.
+type drainSeries struct {
+	id     string    // of the first drain
+	seenAt time.Time // when a drain was last seen in progress
+}
+
+// seriesGap is the longest time between two drains of a series. A caller that still waits asks more often.
+const seriesGap = 30 * time.Second
+
+// observe returns the ID of the rolling restart in progress, or of the series to which the drain current belongs. It
+// returns "" if there is neither.
+func (s *drainSeries) observe(current *tracking.Restart) string {
+	if !current.Drain || time.Since(s.seenAt) > seriesGap {
+		s.id = ""
+	}
+	if current.InProgress() {
+		s.id = cmp.Or(s.id, current.ID)
+		s.seenAt = time.Now()
+	}
+	return s.id
 }
 
 func skipsBusy(current *tracking.Restart) bool {

@@ -118,10 +118,11 @@ func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err 
 	return found, err
 }
 
-// Resume makes the restart in progress stop waiting for busy members. It reports whether it was waiting for one.
+// Resume makes the restart in progress stop waiting for busy members, or accept its held member. It reports whether
+// the restart was waiting for either.
 func (r *Restarter) Resume(ctx context.Context) (waited bool, err error) {
 	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
-		next := v.OverruleBusyInRestart()
+		next := v.ResumeRestart()
 		waited = next != nil
 		return next, nil
 	})

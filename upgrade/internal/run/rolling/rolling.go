@@ -57,12 +57,13 @@ type Restarter struct {
 	stage      string // changes whenever the restart makes progress
 	stageSince time.Time
 	stagger    stagger
+	series     drainSeries
 
 	departure *departure.Departure
 	drained   atomic.Pointer[outOfRotation] // nil unless a drain has made the health route fail
 	attempt
 
-	readySince time.Time // zero while the new process is not ready
+	soak       turn.Soak
 	readableAt time.Time // when it last asked the Readable hook
 	confirmed  bool
 }
@@ -101,6 +102,7 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	r.observeTimes(local, restart, activeTurn)
 	local.Standby = r.c.Old.StandsBy()
 	local.BeforeStart = r.c.BeforeStart
+	local.Machine = r.c.Started.MachineBoot
 
 	// A process that the turn has started reports what the restart has cut off, even if the restart has ended since.
 	if startedByTurn(v, activeTurn) {
@@ -188,12 +190,15 @@ func (r *Restarter) observeOldProcess(ctx context.Context, v *decide.View, curre
 	}
 	local.Obstacle = r.askBusy(ctx)
 	local.BusyLimit = r.c.App.BusyTimeout
+	if local.Obstacle != nil {
+		local.Fragile = len(r.c.Canary.OnlyFailing()) > 0 || r.c.Health.Failing(ctx)
+	}
 }
 
 // Interrupt is called when the record cannot be read. It restarts the time limits, since no member could make progress.
 func (r *Restarter) Interrupt() {
 	r.stage = ""
-	r.readySince = time.Time{}
+	r.soak = turn.Soak{}
 }
 
 // check verifies that this member can be restarted, and sets r.failure if not. It does nothing if the last check is

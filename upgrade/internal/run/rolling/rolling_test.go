@@ -67,7 +67,7 @@ func inState(member string, state tracking.State) func(runstate.Run) bool {
 // stored returns what a restart must leave alone.
 func stored(f *Cluster) map[string]string {
 	run, keys := f.Machines["m1"].Run(), f.RecordKeys()
-	run.Restart, run.Rev, run.Format = nil, 0, 0
+	run.Restart, run.Leaving, run.Rev, run.Format = nil, runstate.Leaving{}, 0, 0
 	encoded, err := run.Encode()
 	f.Must(err)
 	all := map[string]string{"run": string(encoded), "history": string(keys[runstate.KeyHistory]), "plan": string(keys[runstate.KeyPlan])}

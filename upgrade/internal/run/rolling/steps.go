@@ -100,6 +100,10 @@ func (r *Restarter) Undrain() { r.departure.Undo() }
 // ask checks and drains this member, and requests the permission to restart. A failure that ends the restart is stored
 // in r.failure.
 func (r *Restarter) ask(ctx context.Context, v decide.View) error {
+	if v.Holder() != "" { // the reservation stands, whatever a check would find
+		return r.leaveRotation(ctx, v)
+	}
+
 	r.check(ctx, v.Run.Restart)
 	if r.failure != nil { // a check has failed
 		return nil
@@ -136,7 +140,7 @@ func (r *Restarter) requestPermission(ctx context.Context, v *decide.View) error
 	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*runstate.Run, error) {
 		now.Now = time.Now().UTC()
 		now.Local = v.Local
-		return now.AskRestart(r.id, lease.Nonce, confirmLimit), nil
+		return now.AskRestart(r.id, lease.Nonce, confirmLimit, r.servedRoutes(v.Run.Restart)), nil
 	})
 }
 

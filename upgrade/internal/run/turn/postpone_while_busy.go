@@ -67,9 +67,10 @@ func (t *Turn) warnOfBusy(ctx context.Context, v *decide.View, warning error) bo
 	return t.addLine(ctx, *v, decide.LineWarning, text)
 }
 
-// UnderAlarm reports whether the running binary has an alarm, on this member or in the record.
+// UnderAlarm reports whether the running binary has an alarm, on this member or in the record, or only fails
+// requests that it served before a rolling restart or drain.
 func (p *Parts) UnderAlarm(v *decide.View) bool {
 	bake := p.journal().Bake
 	alarmedHere := bake.Alarm != "" || bake.Crashing || v.Local.Standing.Damaged != ""
-	return alarmedHere || decide.Alarmed(&v.Run, v.Local.Version)
+	return alarmedHere || len(p.Canary.OnlyFailing()) > 0 || decide.Alarmed(&v.Run, v.Local.Version)
 }

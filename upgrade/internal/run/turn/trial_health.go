@@ -39,7 +39,7 @@ type Trial struct {
 	c TrialConfig
 
 	watchdogFailedAt time.Time // when the watchdog for the observation last failed to start
-	healthyAt        time.Time // since when the binary has been healthy in its turn; zero if unhealthy
+	soak             Soak      // of the binary in its turn
 	watchdogPID      int       // the watchdog whose exit wakes the loop
 
 	librariesChecked bool // see checkLibraries
@@ -145,7 +145,7 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	awaitsMinHealthy := rejoin != nil && rejoin.Soaking && rejoin.AnalyzedUntil.IsZero()
 	if awaitsMinHealthy {
 		// SoakLeft must stay positive, because 0 means that the binary is not waiting.
-		v.Local.SoakLeft = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.healthyAt))
+		v.Local.SoakLeft = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.soak.since))
 	}
 	return err
 }
@@ -178,10 +178,10 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*runstate.Rej
 		Reason:  reasonCode,
 		Trouble: problem.Why,
 	}
-	if problem.Why == "" { // the binary is healthy
-		t.observeSoaking(ctx, &v, ownTurn, rejoin)
-	} else {
-		t.healthyAt = time.Time{} // MinHealthy begins again
+	healthy := problem.Why == ""
+	soaked := t.soak.Note(healthy, v.Run.Rules.MinHealthy)
+	if healthy {
+		t.observeSoaking(ctx, &v, ownTurn, rejoin, soaked)
 	}
 	rejoin.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
 	return rejoin, ctx.Err()
@@ -206,7 +206,7 @@ func (t *Trial) checkRejoin(ctx context.Context, v *decide.View,
 	}
 
 	t.checkLibraries(limited, v, ownTurn)
-	return t.checkHealth(ctx, healthCriteria{inCluster: true, mustBeReady: t.turnRequiresReadiness(v)})
+	return t.checkHealth(ctx, HealthCriteria{InCluster: true, MustBeReady: t.turnRequiresReadiness(v)})
 }
 
 // turnRequiresReadiness reports whether the new binary must be ready to pass the trial in its turn. It must, unless the
@@ -217,18 +217,13 @@ func (t *Trial) turnRequiresReadiness(v *decide.View) bool {
 	return wasReady || !health.Waives(v.Run)
 }
 
-// observeSoaking notes that the binary is healthy in its turn own, and adds to rejoin whether it is "soaking": it must
-// stay healthy for longer, or be analyzed further, before it is accepted.
-func (t *Trial) observeSoaking(ctx context.Context, v *decide.View, own *tracking.Turn, rejoin *runstate.Rejoin) {
-	if t.healthyAt.IsZero() {
-		t.healthyAt = time.Now()
-	}
-	minHealthy := v.Run.Rules.MinHealthy
-	soaked := time.Since(t.healthyAt) >= minHealthy
-
+// observeSoaking adds to rejoin whether the binary, which is healthy in its turn own, is "soaking": it must stay healthy
+// for longer, or be analyzed further, before it is accepted. soaked means that it has been healthy for MinHealthy.
+func (t *Trial) observeSoaking(ctx context.Context, v *decide.View, own *tracking.Turn, rejoin *runstate.Rejoin,
+	soaked bool) {
 	// A wait for the analysis is reported to last at least as long as MinHealthy.
 	until, awaits := t.extendForAnalysis(ctx, v, own, soaked)
-	soakEnd := t.healthyAt.Add(minHealthy)
+	soakEnd := t.soak.since.Add(v.Run.Rules.MinHealthy)
 	if !until.IsZero() && until.Before(soakEnd) {
 		until = soakEnd
 	}
@@ -240,17 +235,11 @@ func (t *Trial) observeSoaking(ctx context.Context, v *decide.View, own *trackin
 	rejoin.Soaking = awaitsMinHealthy || !rejoin.AnalyzedUntil.IsZero()
 }
 
-// healthCriteria are what a binary on trial must meet to count as healthy, besides being upgradable again.
-type healthCriteria struct {
-	inCluster   bool // this server is a member, so it must have caught up with the cluster
-	mustBeReady bool // the Ready hook must pass
-}
-
 // checkHealth returns why the running binary is unhealthy; problem is zero if it is healthy. If the record is
 // unreadable, checkHealth returns an error instead, so that an outage does not count against the binary.
 func (t *Trial) checkHealth(ctx context.Context,
-	criteria healthCriteria) (reason string, problem journal.Failure, err error) {
-	reason, problem = t.checkServing(ctx, criteria)
+	criteria HealthCriteria) (reason string, problem journal.Failure, err error) {
+	reason, problem = t.CheckServing(ctx, criteria)
 	healthy := reason == ""
 
 	if failure := t.checkNextUpgrade(ctx, healthy); failure != "" {
@@ -258,31 +247,12 @@ func (t *Trial) checkHealth(ctx context.Context,
 	}
 
 	// The cached record may be from before an outage, so read it before blaming the binary.
-	if !healthy && criteria.inCluster {
+	if !healthy && criteria.InCluster {
 		if _, err := t.Record.Revision(ctx); err != nil {
 			return "", journal.Failure{}, err
 		}
 	}
 	return reason, problem, ctx.Err()
-}
-
-// checkServing returns why the running binary has not caught up or is not ready, as far as criteria require that. Both
-// results are zero if it meets them.
-func (t *Trial) checkServing(ctx context.Context, criteria healthCriteria) (reason string, problem journal.Failure) {
-	limited, cancel := wait.Within(ctx, limits.ReadyTimeout)
-	defer cancel()
-
-	if criteria.inCluster {
-		if err := t.Cluster.Sync(limited); err != nil {
-			return reasons.CatchingUp, journal.CauseOther.Failure("is catching up: %v", err)
-		}
-	}
-
-	err := t.Health.Ready(limited)
-	if err != nil && criteria.mustBeReady {
-		return reasons.ReadyHookNotReady, journal.NotReady(err)
-	}
-	return "", journal.Failure{}
 }
 
 // deadlineSlack is by how much the deadline of the trial may move before the report is written

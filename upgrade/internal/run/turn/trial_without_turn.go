@@ -38,7 +38,7 @@ func (t *Trial) evaluate(ctx context.Context, v *decide.View, inCluster bool) (d
 		}
 	}
 
-	_, problem, err := t.checkHealth(ctx, healthCriteria{inCluster: inCluster, mustBeReady: mustBeReady(v, &saved)})
+	_, problem, err := t.checkHealth(ctx, HealthCriteria{InCluster: inCluster, MustBeReady: mustBeReady(v, &saved)})
 	if err != nil {
 		return decide.Trial{}, err
 	}

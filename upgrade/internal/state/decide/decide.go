@@ -10,6 +10,9 @@ func Next(v View) Step {
 	if v.mustUndrain() {
 		return Step{Do: ActRestartUndrain}
 	}
+	if v.mustRollBackOnReturn() {
+		return v.rollBackOnReturn()
+	}
 	if !v.Run.Restart.InProgress() {
 		return v.nextInRun()
 	}

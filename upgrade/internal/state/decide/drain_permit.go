@@ -52,6 +52,11 @@ func (v View) BeginDrain(drain tracking.Restart, follows string) (*runstate.Run,
 		return nil, drainPending("", "a rollback was requested, and goes first")
 	}
 
+	// A busy member lets this one go first. Its caller keeps asking, and so begins its drain again later.
+	if v.busyMemberYields() && v.Run.Restart.Drain {
+		v.Run = v.WithdrawDrain(member + " goes first").Run
+	}
+
 	next, err := v.BeginRestart(drain)
 	if err != nil {
 		return nil, v.AsDrainRefusal(err)

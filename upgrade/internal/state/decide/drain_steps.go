@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
@@ -14,7 +15,8 @@ import (
 //   - A Prepared member only fails its health route, and keeps serving.
 //   - The caller's request passes the pre-restart gate, rather than the leader: see drain_permit.go. A caller that has
 //     gone away therefore leaves no reservation, and its drain is withdrawn after drainPatience.
-//   - The permission is a reservation, and never lapses, because its holder may stop at any time.
+//   - The permission is a reservation, and never lapses, because its holder may stop at any time. Only a process that
+//     follows a requested stop or a new boot of the machine counts as the holder's return.
 
 const (
 	// drainPatience is how long a drain waits for its turn, and how long a drained member waits for the caller.
@@ -34,12 +36,54 @@ func (v *View) ownDrain(t tracking.Turn) Step {
 	case restarted && v.Holder() == "":
 		// The drained process has exited too early, and this one is in service.
 		return v.revokeRestart()
+	case restarted && v.crashedWhileDrained(t):
+		return v.stayDrained()
 	case restarted:
 		return v.afterRestart(t)
+	case v.Holder() != "" && v.Local.Restart.DrainedFor == "":
+		return Step{Do: ActRestartAsk} // this process follows a crash, and has to leave service too
 	case v.MustTransferLeadership():
 		return v.attemptTransfer(v.reportWait)
+	case t.Attempt > 0:
+		return v.reportWait(&tracking.Waiting{
+			Reason:  reasons.Drained,
+			Member:  v.Self,
+			Message: v.Self + " has exited without a request to stop, and so stays drained",
+			Do:      "reboot or restart it; or, if that is done, return it to service with cancel",
+		})
 	}
 	return v.reportWait(nil)
+}
+
+// crashedWhileDrained reports whether the drained process in turn t has ended with neither a request to stop nor a new
+// boot of its machine. The stop that its caller was promised is then still to come.
+func (v *View) crashedWhileDrained(t tracking.Turn) bool {
+	leaving := v.Leaving()
+	known := t.State == tracking.Restarting && leaving.Boot != ""
+	return known && !leaving.Stopped && leaving.Machine == v.Local.Restart.Machine
+}
+
+// stayDrained returns the step with which the local process takes the place of the drained one, which has crashed.
+func (v *View) stayDrained() Step {
+	step := v.editRestart(func(drain *tracking.Restart) {
+		drain.Turn.OldBoot = v.Boot
+		drain.Turn.Attempt++
+	})
+	step.Run.Leaving.Boot = v.Boot
+	return step
+}
+
+// NoteRequestedStop returns the run with the fact that the drained local member has been asked to stop, or nil if it is
+// not drained. routes are those that its next process has to serve.
+func (v *View) NoteRequestedStop(routes []runstate.ServedRoute) *runstate.Run {
+	if !situation.OutOfRotation(v.Run.Restart, v.Self) {
+		return nil
+	}
+
+	run := v.Run
+	run.Leaving.Stopped = true
+	run.Leaving.Routes = routes
+	return &run
 }
 
 // awaitLoadBalancers returns the local member's step in its turn of a drain, between the first failure of its health
@@ -102,6 +146,8 @@ func (v *View) holderWait() *tracking.Waiting {
 		wait.Reason = reasons.DrainOverdue
 		wait.Message = fmt.Sprintf("%s has not returned within %s of its drain", holder, timeout)
 		wait.Do = "reboot or repair the machine of " + holder + "; or, if it is not going to stop or return, run cancel"
+	case situation.HeldMember(drain) != "":
+		*wait = *drain.Turn.Waiting
 	default:
 		wait.Reason = reasons.Drained
 		wait.Message = holder + " is drained, and counts as down until it has restarted and is healthy"

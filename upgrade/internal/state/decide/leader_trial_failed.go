@@ -156,8 +156,11 @@ func (v *View) queueLeaderRollback(run *runstate.Run, leader, target string) {
 
 // LeaderRollback returns the ID of the rollback that follows if a leader fails in the run with that ID. The ID is a
 // hash rather than random, so that every member can compute it and recognize that rollback.
-func LeaderRollback(run string) string {
-	sum := sha256.Sum256([]byte(run))
+func LeaderRollback(run string) string { return derivedRunID(run) }
+
+// derivedRunID returns the ID of a run that follows from origin.
+func derivedRunID(origin string) string {
+	sum := sha256.Sum256([]byte(origin))
 	return RunID([8]byte(sum[:]))
 }
 

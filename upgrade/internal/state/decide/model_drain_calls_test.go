@@ -78,6 +78,7 @@ func (s *drainSearch) outcome(c *drainCluster, call drainCall) *drainOutcome {
 	if next != nil {
 		rest := *next
 		rest.Restart = c.record.run.Restart
+		rest.Leaving = c.record.run.Leaving
 		o.editsRun = !reflect.DeepEqual(rest, c.record.run)
 		o.record = s.records.store(*next)
 	}
@@ -150,9 +151,9 @@ func takeStep(v View, o *drainOutcome) *runstate.Run {
 // askRestartIn completes the ActRestartAsk that m has decided on. The record may have changed since.
 func askRestartIn(v View, m drainMember) *runstate.Run {
 	if m.drainedFor != noRestart {
-		return v.AskRestart(m.asksIn.id(), "", 0)
+		return v.AskRestart(m.asksIn.id(), "", 0, nil)
 	}
-	return v.AskRestart(m.asksIn.id(), v.Boot, 0)
+	return v.AskRestart(m.asksIn.id(), v.Boot, 0, nil)
 }
 
 // requestDrain follows rolling.Restarter.Drain. The caller has seen the last restart, and so is refused the least.
@@ -226,8 +227,9 @@ func (s *drainSearch) requestRun(v View, rollback bool, o *drainOutcome) (*runst
 
 	r := runstate.Run{
 		ID: "R", Status: tracking.Working, Started: v.Now, From: currentVersion.String(), Rules: s.rules(),
-		Ran: v.Run.Ran, Fleet: v.Run.Fleet, Forgotten: request.Forget, Restart: v.Reservation(),
+		Ran: v.Run.Ran, Fleet: v.Run.Fleet, Forgotten: request.Forget,
 	}
+	v.CarryReservation(&r)
 	if rollback {
 		r.Kind = tracking.KindRollback
 		r.Archive = runstate.Archive{Version: previousVersion.String()}

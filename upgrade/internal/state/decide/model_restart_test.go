@@ -257,7 +257,7 @@ func (c restartSearch) stepsOf(w restartWorld, on *tracking.Restart, i int, next
 	case ActRestartAsk:
 		p.pending = ""
 		p.nonce = fmt.Sprint(v.Self, v.Boot)
-		if r := v.AskRestart(on.ID, p.nonce, time.Minute); r != nil {
+		if r := v.AskRestart(on.ID, p.nonce, time.Minute, nil); r != nil {
 			w = w.with(r.Restart)
 		}
 		next(v.Self+" has drained", byProtocol, w, "")

@@ -40,9 +40,8 @@ func (v *View) nextInRestart() Step {
 
 	// A member takes its own turn only once its application has started.
 	var ownStep Step
-	hasTurn := restart.Turn != nil && restart.Turn.Member == v.Self
-	if hasTurn && !v.Local.Restart.BeforeStart {
-		ownStep = v.ownRestart(*restart.Turn)
+	if turn := restartTurnOf(&v.Run, v.Self); turn != nil && !v.Local.Restart.BeforeStart {
+		ownStep = v.ownRestart(*turn)
 	}
 	if ownStep.Do != ActNothing {
 		return ownStep
@@ -70,6 +69,15 @@ func (v *View) Restarting() error {
 		return nil
 	}
 
+	if held := situation.HeldMember(restart); held != "" {
+		return &api.Refusal{
+			Kind:    api.Conflict,
+			Reason:  reasons.RestartInProgress,
+			Member:  held,
+			Message: restart.Turn.Waiting.Message,
+			Remedy:  restart.Turn.Waiting.Do,
+		}
+	}
 	if restart.Drain {
 		member := situation.DrainedMember(restart)
 		return &api.Refusal{
@@ -91,6 +99,10 @@ func (v *View) Restarting() error {
 
 // BeginRestart returns the run with restart in progress, or a refusal if the record or the membership rule it out.
 func (v View) BeginRestart(restart tracking.Restart) (*runstate.Run, error) {
+	if situation.RestartsMember(restart.Named, situation.HeldMember(v.Run.Restart)) {
+		v = v.WithoutHeldRestart()
+	}
+
 	if err := v.checkRestartOptions(&restart); err != nil {
 		return nil, err
 	}
@@ -281,14 +293,15 @@ func (v View) CancelRestart(by string) Step {
 	return v.endRestart(reasons.Cancelled, "", "")
 }
 
-// OverruleBusyInRestart returns the run with a rolling restart that no longer waits for busy members. It returns nil
-// unless the restart is waiting for one.
-func (v *View) OverruleBusyInRestart() *runstate.Run {
-	restart := v.Run.Restart
-	if !restart.InProgress() || restart.Turn == nil {
-		return nil
+// ResumeRestart returns the run with a rolling restart or drain that no longer waits for busy members, or that accepts
+// its held member. It returns nil if the restart waits for neither.
+func (v *View) ResumeRestart() *runstate.Run {
+	if situation.HeldMember(v.Run.Restart) != "" {
+		run := v.Run
+		run.Leaving.Routes = nil // the member then passes the health gate
+		return &run
 	}
-	if wait := restart.Turn.Waiting; wait == nil || wait.Reason != reasons.MemberBusy {
+	if !v.restartWaitsForBusy() {
 		return nil
 	}
 

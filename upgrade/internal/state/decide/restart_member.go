@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
@@ -25,10 +24,13 @@ type LocalRestart struct {
 	Obstacle  *tracking.Waiting // Obstacle is set while the application is busy, or the new process is not ready.
 	BusyLimit time.Duration     // BusyLimit is how long the application may stay busy.
 
-	Confirmed   bool          // Confirmed reports whether this is the new process, and has been ready for MinHealthy.
+	Confirmed   bool          // Confirmed reports whether this is the new process, and has passed the health gate.
 	Replayed    time.Duration // Replayed is how long the new process has taken so far, while its replay advances.
 	Standby     bool          // Standby reports whether the old process of a hand-over can still take over.
 	BeforeStart bool          // BeforeStart reports whether the application has yet to start, in which case it takes no turn.
+
+	Machine string // Machine identifies the boot of this machine, or is "" if the system does not tell.
+	Fragile bool   // Fragile is set while a busy member is not ready or is held, and so must restart before any other.
 
 	File      InstalledFile // File is set in this member's turn of a restart with Installed.
 	UpToDate  bool          // UpToDate is set throughout such a restart, if this process runs the installed file.
@@ -145,7 +147,7 @@ func (v *View) beforeDrain() Step {
 
 	local := &v.Local.Restart
 	if local.Obstacle != nil {
-		return v.reportWait(local.Obstacle)
+		return v.awaitOwnObstacle()
 	}
 	if v.Run.Restart.Installed && local.File.Digest == v.Local.Digest {
 		// This process already runs the installed file.
@@ -172,14 +174,11 @@ func (v *View) beforeDrain() Step {
 
 // AskRestart returns the run with the drained local member's request for permission to restart. It returns nil if the
 // member has lost its turn in the rolling restart id. limit is how long the member may take from the permission until
-// it is done.
-func (v *View) AskRestart(id, nonce string, limit time.Duration) *runstate.Run {
+// it is done, and routes are those that its next process has to serve.
+func (v *View) AskRestart(id, nonce string, limit time.Duration, routes []runstate.ServedRoute) *runstate.Run {
 	restart := v.Run.Restart
-	if !restart.InProgress() || restart.ID != id {
-		return nil
-	}
-	turn := restart.Turn
-	if turn == nil || turn.Member != v.Self || turn.State != tracking.Granted {
+	turn := restartTurnOf(&v.Run, v.Self)
+	if turn == nil || restart.ID != id || turn.State != tracking.Granted {
 		return nil
 	}
 
@@ -196,17 +195,15 @@ func (v *View) AskRestart(id, nonce string, limit time.Duration) *runstate.Run {
 			next.Digest = v.Local.Digest
 		}
 	})
+	step.Run.Leaving = runstate.Leaving{Boot: v.Boot, Machine: v.Local.Restart.Machine, Routes: routes}
 	return &step.Run
 }
 
 // NoteRestartStop returns the run with w, the wait for the local member's Stop hook, in the turn that was permitted for
 // the request nonce. It returns nil if there is no such turn, or it already has that wait.
 func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *runstate.Run {
-	restart := v.Run.Restart
-	if !restart.InProgress() || restart.Turn == nil {
-		return nil
-	}
-	if restart.Turn.Answer != nonce || restart.Turn.Waiting != nil {
+	turn := restartTurnOf(&v.Run, v.Self)
+	if turn == nil || turn.Answer != nonce || turn.Waiting != nil {
 		return nil
 	}
 
@@ -215,92 +212,6 @@ func (v *View) NoteRestartStop(nonce string, w *tracking.Waiting) *runstate.Run 
 		r.Waiting = w
 	})
 	return &step.Run
-}
-
-// afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn, and marks the
-// turn as accepted once it has stayed ready.
-func (v *View) afterRestart(turn tracking.Turn) Step {
-	// mayFail is false in a drain, because a failed drain would lose its reservation.
-	mayFail := v.newProcessMayFailRestart()
-
-	// The new process must run the binary that the turn has recorded, or else its fleet's target version.
-	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
-	if mayFail && turn.Digest != v.Local.Digest && !runsFleetTarget {
-		cause := v.Self + " started another binary, of version " + v.Local.Version
-		remedy := "find out who has replaced the file on " + v.Self + ", and check the status"
-		return v.endRestart(reasons.WrongDigest, cause, remedy)
-	}
-
-	// The first new process announces itself in the turn. From here on, Attempt counts the processes that have started.
-	if turn.NewBoot == "" {
-		return v.moveRestart(tracking.Rejoining, func(next *tracking.Turn) {
-			next.NewBoot = v.Boot
-			next.Attempt = 1
-		})
-	}
-	if turn.NewBoot != v.Boot { // an earlier new process has exited
-		if mayFail && turn.Attempt >= MaxAttempts {
-			cause := fmt.Sprintf("%s exited %d times after its restart", v.Self, turn.Attempt)
-			return v.endRestart(reasons.RestartFailed, cause, fixSettings(v.Self))
-		}
-		return v.moveRestart(tracking.Rejoining, func(next *tracking.Turn) {
-			next.NewBoot = v.Boot
-			next.Attempt++
-		})
-	}
-
-	if turn.State == tracking.Accepted {
-		return Step{} // the leader ends the turn
-	}
-	return v.awaitReadyAfterRestart(turn)
-}
-
-// newProcessMayFailRestart reports whether a wrong binary or repeated exits fail the restart in progress. They never
-// fail a drain, during which the operator may have installed another package. A failed drain would also end its
-// reservation, and let a second member stop.
-func (v *View) newProcessMayFailRestart() bool {
-	return !v.Run.Restart.Drain
-}
-
-// awaitReadyAfterRestart returns the step of a new process that has announced itself in its turn of a rolling restart,
-// and is not accepted yet.
-func (v *View) awaitReadyAfterRestart(turn tracking.Turn) Step {
-	local := &v.Local.Restart
-
-	// Accept this process once it has been ready for MinHealthy, and no old process stands by to take over.
-	if local.Confirmed && !local.Standby {
-		return v.moveRestart(tracking.Accepted, func(*tracking.Turn) {})
-	}
-
-	if v.replayNeedsMoreTime(turn) {
-		return v.editRestart(func(r *tracking.Restart) {
-			r.Turn.Confirm = min(2*turn.Confirm, r.Rules.MemberTimeout)
-		})
-	}
-
-	// The restart is cancelled and this process is still not ready, so this process ends the restart. If an old process
-	// is on standby, that one takes over and ends the restart instead.
-	if v.GivesUpRestart() && !local.Standby {
-		return v.endRestart(reasons.Cancelled, local.Obstacle.Message, fixSettings(v.Self))
-	}
-
-	step := v.reportWait(local.Obstacle)
-	step.Wait = 250 * time.Millisecond
-	return step
-}
-
-// replayNeedsMoreTime reports whether the time limit of the new process (turn.Confirm) should be extended, because a
-// log replay that advances has used half of it. The limit never exceeds MemberTimeout.
-func (v *View) replayNeedsMoreTime(turn tracking.Turn) bool {
-	halfUsed := 2*v.Local.Restart.Replayed > turn.Confirm
-	return halfUsed && turn.Confirm < v.Run.Restart.Rules.MemberTimeout
-}
-
-// GivesUpRestart reports whether to stop waiting for the new local process of a rolling restart: the restart is
-// cancelled, and the process is still not ready after CancelGrace.
-func (v *View) GivesUpRestart() bool {
-	local := &v.Local.Restart
-	return v.Run.Restart.Wish == tracking.Cancel && local.Obstacle != nil && local.Elapsed >= CancelGrace
 }
 
 // reportWait returns the step that records the reason wait, which may be nil, in the local member's turn of a rolling

@@ -87,21 +87,33 @@ func (v *View) rollbackNeedsHolder(launch Launch, holder string) bool {
 	return !v.Fleet && others.HasNoSecondVoter()
 }
 
-// Reservation returns the drain that a new rollback must carry along, or nil if no absence is reserved.
-func (v *View) Reservation() *tracking.Restart {
-	if v.Holder() == "" {
-		return nil
+// CarryReservation puts the drain that has reserved an absence into next, the run that is about to start. Any other
+// rolling restart or drain ends with the last run.
+func (v *View) CarryReservation(next *runstate.Run) {
+	next.Restart = nil
+	next.Leaving = runstate.Leaving{}
+	holder := v.Holder()
+	if holder == "" {
+		return
 	}
 
+	// The rollback is beginning. If it leaves the holder out, the rest of it still goes before the next drain.
 	drain := *v.Run.Restart
-	drain.RollbackWaits = false // the rollback is beginning
-	return &drain
+	drain.RollbackWaits = slices.Contains(next.Forgotten, holder)
+	next.Restart = &drain
+	next.Leaving = v.Run.Leaving
 }
 
-// rollsBackBesideHolder reports whether a run is in progress beside a reservation. That run is a rollback, and counts
-// the holder as down.
+// rollsBackBesideHolder reports whether a run is in progress that counts the holder of a reservation as down. Any
+// rollback does, except the one with which a cluster's holder follows the others after its return.
 func (v *View) rollsBackBesideHolder() bool {
-	return v.Holder() != "" && v.Run.Status == tracking.Working
+	holder := v.Holder()
+	if holder == "" || v.Run.Status != tracking.Working {
+		return false
+	}
+
+	returned := v.Run.Restart.Turn.State != tracking.Restarting
+	return v.Fleet || !returned || slices.Contains(v.Run.Forgotten, holder)
 }
 
 // blameHolder adds the holder of a reservation to the wait at a gate of a rollback, if too few members are up.

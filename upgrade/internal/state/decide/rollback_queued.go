@@ -85,8 +85,20 @@ func (v *View) versionBeforeRun() string {
 
 // startQueuedRollback returns the step that replaces the ended run with the rollback queued in Run.Back.
 func (v *View) startQueuedRollback() Step {
+	rollback := v.newRollback(&v.Run.Back)
+	v.NoteTrouble(&rollback, v.Alarms(nil))
+
+	if v.cancelledBeforeAnyChange() {
+		v.finishUntouchedRollback(&rollback)
+	} else {
+		rollback.Add(v.Now, "", "run.started", StartLine(&rollback))
+	}
+	return writeRun(rollback)
+}
+
+// newRollback returns the run that undoes the recorded one, as request says.
+func (v *View) newRollback(request *runstate.Back) runstate.Run {
 	old := &v.Run
-	request := &v.Run.Back
 	rollback := runstate.Run{
 		ID:         request.Run,
 		Kind:       tracking.KindRollback,
@@ -113,16 +125,9 @@ func (v *View) startQueuedRollback() Step {
 		Fleet:    old.Fleet,
 		Notes:    old.Notes,
 		Rejected: v.Rejected(),
-		Restart:  v.Reservation(),
 	}
-	v.NoteTrouble(&rollback, v.Alarms(nil))
-
-	if v.cancelledBeforeAnyChange() {
-		v.finishUntouchedRollback(&rollback)
-	} else {
-		rollback.Add(v.Now, "", "run.started", StartLine(&rollback))
-	}
-	return writeRun(rollback)
+	v.CarryReservation(&rollback)
+	return rollback
 }
 
 // finishUntouchedRollback marks a new rollback as finished, because the cancelled run has upgraded no member.

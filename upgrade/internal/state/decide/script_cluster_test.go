@@ -233,7 +233,7 @@ func (c *scriptCluster) perform(v View, s Step) string {
 
 	case ActRestartAsk:
 		p.Restart.Nonce = c.newID()
-		*run = *v.AskRestart(run.Restart.ID, p.Restart.Nonce, time.Minute)
+		*run = *v.AskRestart(run.Restart.ID, p.Restart.Nonce, time.Minute, nil)
 		return "drain and ask to restart"
 
 	case ActRestart:

@@ -12,7 +12,8 @@ import (
 
 // The application is asked whether it is busy only in its turn. A busy member reports that, releases its turn, and gets
 // no other until its report changes, so the wait does not count against the turn's timeout. The member's own clock
-// limits the wait.
+// limits the wait. A rolling restart or drain has only its turn to show that wait, so there the member keeps the turn
+// until another can use it.
 
 // LineBusy is the type of the transcript line with which a busy member releases its turn.
 const LineBusy = "member.busy"
@@ -106,4 +107,37 @@ func (v *View) busyWaitIsOverdue(id string) bool {
 	patience := v.Reports[id].Busy.Limit + v.Plan.Rules.MemberTimeout
 	runHasWaited := v.Local.WaitedFor[""]
 	return runHasWaited >= patience
+}
+
+// busyPatience is how long a busy member keeps its turn in a rolling restart or drain, before others may go first. It
+// keeps several busy members from passing the turn around all the time.
+const busyPatience = 5 * time.Second
+
+// restartWaitsForBusy reports whether the member that has the turn in a rolling restart or drain is busy.
+func (v *View) restartWaitsForBusy() bool {
+	restart := v.Run.Restart
+	if !restart.InProgress() || restart.Turn == nil || slices.Contains(restart.Overrides, api.CheckBusy) {
+		return false
+	}
+	return restart.Turn.Waiting != nil && restart.Turn.Waiting.Reason == reasons.MemberBusy
+}
+
+// busyMemberYields reports whether that member has been busy for so long that others may go first.
+func (v *View) busyMemberYields() bool {
+	return v.restartWaitsForBusy() && v.Now.Sub(v.Run.Restart.Turn.Waiting.Since).Abs() >= busyPatience
+}
+
+// awaitOwnObstacle returns the step of a member that cannot use its turn in a rolling restart or drain yet. A busy one
+// goes to the end of the queue. The leader still goes last.
+func (v *View) awaitOwnObstacle() Step {
+	local := &v.Local.Restart
+	others := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), func(id string) bool { return id == v.Self })
+	canGoFirst := func(id string) bool { return !v.isLeader(id) && v.Healthy(id) }
+	if !v.busyMemberYields() || local.Fragile || !slices.ContainsFunc(others, canGoFirst) {
+		return v.reportWait(local.Obstacle)
+	}
+
+	step := v.revokeRestart()
+	step.Run.Restart.Pending = append(others, v.Self)
+	return step
 }

@@ -32,6 +32,9 @@ type Report struct {
 	Ready bool `json:"ready"`
 	// Trouble is the reason why the member is not ready.
 	Trouble string `json:"trouble,omitempty"`
+	// FailsRequests reports that the member has only failed on some route since its rolling restart or drain.
+	FailsRequests bool `json:"fails_requests,omitempty"`
+
 	// Journal is the error from reading the member's journal, its local upgrade state. It is normally empty.
 	Journal string `json:"journal,omitempty"`
 	// Leader is the ID of the cluster's leader, if the member has seen one moments ago.

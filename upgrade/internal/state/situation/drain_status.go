@@ -115,7 +115,7 @@ func addDrainDetail(s *api.Status, finding *Finding) {
 		finding.Detail += "; " + wait.Message
 	}
 	if drain.RollbackWaits {
-		finding.Detail += "; it has blocked a rollback"
+		finding.Detail += "; a rollback waits for its return"
 	}
 
 	switch {

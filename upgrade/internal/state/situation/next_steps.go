@@ -100,6 +100,8 @@ func (p *plan) addForState() {
 		p.add("let the fleet continue", "resume")
 	case EngineStalled(status), waitsFor(status, reasons.UnknownState):
 		// This member cannot carry out commands, so only the manual fix for the wait helps.
+	case Restarts(status) && HeldMember(restart) != "":
+		p.whileMemberFails(HeldMember(restart))
 	case Restarts(status) && Holder(restart) != "":
 		p.whileReserved()
 	case Restarts(status):
@@ -115,6 +117,12 @@ func (p *plan) addForState() {
 	default:
 		p.betweenRuns()
 	}
+}
+
+// whileMemberFails adds the steps for a member that only fails its requests after a restart or reboot.
+func (p *plan) whileMemberFails(member string) {
+	p.add("check the log of "+member+", and undo the patch or setting; then restart it", "restart", member)
+	p.add("if those failures are expected, accept it", "resume")
 }
 
 // whileRestarting adds the steps for a rolling restart in progress, or for a drain that has no reservation yet.

@@ -106,6 +106,7 @@ var Table = sync.OnceValue(func() map[string]Reason {
 		reasons.OutOfResources:     wait(Manual, "out of resources", "free disk space or file descriptors on the member"),
 		reasons.NotRunning:         wait(Manual, "the upgrade engine has stalled", "restart the member"),
 		reasons.UnknownState:       wait(Manual, "a newer release wrote the record", "ask a member with the newer release"),
+		reasons.RequestsFail:       wait(Manual, "a restarted member only fails its requests", "fix it, and restart it"),
 		reasons.DrainOverdue:       wait(Manual, "a drained member has not returned", "reboot or repair its machine"),
 		reasons.DrainLost:          wait(Manual, "a drained member was evicted", "repair its machine, and start it"),
 		reasons.CommitsLost:        wait(Manual, "the database has lost commits", "verify the run and the versions"),

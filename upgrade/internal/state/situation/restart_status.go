@@ -20,6 +20,23 @@ func inRestart(s *api.Status, id string) bool {
 	return slices.Contains(outOfService, restart.Turn.State)
 }
 
+// HeldMember returns the member that the rolling restart or drain r does not accept, because its new process only fails
+// its requests. That member is ready, so r blocks only the restarts and drains of others. r may be nil.
+func HeldMember(r *tracking.Restart) string {
+	if !r.InProgress() || r.Turn == nil || r.Turn.Waiting == nil || r.Turn.Waiting.Reason != reasons.RequestsFail {
+		return ""
+	}
+	return r.Turn.Member
+}
+
+// BlocksUpgrades reports whether upgrades have to wait for the rolling restart or drain r, which may be nil.
+func BlocksUpgrades(r *tracking.Restart) bool { return r.InProgress() && HeldMember(r) == "" }
+
+// RestartsMember reports whether a rolling restart of the members in named, or of all if that is empty, includes id.
+func RestartsMember(named []string, id string) bool {
+	return id != "" && (len(named) == 0 || slices.Contains(named, id))
+}
+
 // DownAfterRestart reports whether the member on which a rolling restart has failed is still out of service.
 func DownAfterRestart(s *api.Status) bool {
 	restart := s.RollingRestart
@@ -155,6 +172,15 @@ func activeRestartFinding(s *api.Status, name string) Finding {
 	// Only a drain has a holder: the member whose absence it has reserved.
 	if Holder(restart) != "" {
 		addDrainDetail(s, &finding)
+	}
+	if HeldMember(restart) != "" {
+		finding = Finding{
+			Topic:    TopicRestart,
+			Severity: Warning,
+			Headline: "A " + name + " is held",
+			Detail:   restart.Turn.Waiting.Message,
+			Members:  []string{HeldMember(restart)},
+		}
 	}
 	return finding
 }
