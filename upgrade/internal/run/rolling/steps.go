@@ -201,7 +201,6 @@ func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	}
 
 	r.c.Log.Info("restart.member", "restart", current.ID, "member", v.Self, "method", r.c.App.Restart.Name)
-	r.noteCutJobs(ctx, r.overruled) // the restart aborts any work that has outlasted BusyTimeout
 	if current.Installed {
 		// Tell the new process which binary it replaces, through the environment. Take unsets the variable again.
 		barrier.Barrier{Dir: r.c.Started.Barrier().Dir, From: archive.Digest(v.Local.Digest)}.Pass()
@@ -247,7 +246,13 @@ func (r *Restarter) mayStillRestart(ctx context.Context, current *tracking.Resta
 	if r.failure == nil && current.Installed {
 		r.fail(ctx, current, r.checkUnchanged(ctx, current.Turn.Digest))
 	}
-	return r.failure == nil && !r.departure.Lease().Expired()
+	if r.failure != nil {
+		return false
+	}
+
+	// The restart aborts any work that has outlasted BusyTimeout. That write may be slow, so the lease comes last.
+	r.noteCutJobs(ctx, r.overruled)
+	return !r.departure.Lease().Expired()
 }
 
 // standbyContext returns the context for the restart method in the restart current. In a hand-over, it is canceled if

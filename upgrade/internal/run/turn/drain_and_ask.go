@@ -163,12 +163,9 @@ func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 		return false, t.fail(ctx, v, reasons.DrainFailed, err.Error())
 	}
 
-	withdrawRequest := func(own *tracking.Turn) {
-		own.Asked = ""
-		own.Answer = ""
-	}
+	const text = "keeps serving until a long request has finished"
 	return false, t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
-		return v.TurnStep(t.Self, tracking.Prepared, "keeps serving until a long request has finished", withdrawRequest)
+		return v.TurnStep(t.Self, tracking.Prepared, text, decide.WithdrawRequest)
 	})
 }
 

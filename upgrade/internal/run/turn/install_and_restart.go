@@ -67,11 +67,7 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 // withdrawRestartRequest returns this member's turn in a cancelled run to Prepared, without its request to restart.
 func (t *Turn) withdrawRestartRequest(ctx context.Context, v *decide.View) error {
 	const text = "did not use its permission to restart: the run was cancelled"
-	withdrawRequest := func(own *tracking.Turn) {
-		own.Asked = ""
-		own.Answer = ""
-	}
-	return t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, withdrawRequest))
+	return t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, decide.WithdrawRequest))
 }
 
 // restartUnderWatchdog starts the watchdog, and then installs the prepared file and restarts. If the watchdog cannot

@@ -19,12 +19,7 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 	}
 	v.Members = members
 	v.Local.LeaseExpired = t.departure.Lease().Expired()
-
-	own := *v.Run.Turn(t.Self)
-	if v.Local.LeaseExpired || v.MustTransferLeadership() {
-		return v.ReturnPermission(own), nil
-	}
-	return decide.Step{}, nil
+	return v.ReturnPermission(*v.Run.Turn(t.Self)), nil
 }
 
 // renewPermission renews a standalone server's permission to restart, after a drain that may have been long. No other

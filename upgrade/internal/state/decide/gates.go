@@ -96,25 +96,12 @@ func (v *View) preRestartGate(turn tracking.Turn) Step {
 		return Step{} // the member releases its turn itself
 	}
 
-	// The leader transfers leadership before it restarts, if that is possible.
+	// Keep the more specific wait reason of a failed transfer, or the two reasons would replace each other forever.
 	asLeader := v.isLeader(turn.Member) && !v.Standalone()
-	if asLeader {
-		// Keep the more specific wait reason of a failed transfer, or the two reasons would replace each other forever.
-		if wait := v.waitOf(turn.Member); wait != nil && wait.Reason == reasons.HandOverRefused {
-			return Step{Wait: v.nextTurnDeadline()}
-		}
-		if v.MustTransferLeadership() {
-			return v.recordWait(&tracking.Waiting{
-				Gate:    GatePreRestart,
-				Reason:  reasons.LeaderGoesLast,
-				Member:  turn.Member,
-				Message: turn.Member + " is the leader; it restarts after another member takes over",
-				Do:      "nothing; it transfers leadership automatically",
-			})
-		}
+	if wait := v.waitOf(turn.Member); asLeader && wait != nil && wait.Reason == reasons.HandOverRefused {
+		return Step{Wait: v.nextTurnDeadline()}
 	}
-
-	if wait := v.checkLimits(GatePreRestart, turn.Member); wait != nil {
+	if wait := v.stopRefusal(turn.Member); wait != nil {
 		return v.recordWait(wait)
 	}
 
@@ -122,10 +109,7 @@ func (v *View) preRestartGate(turn tracking.Turn) Step {
 	if asLeader {
 		text += " while it is the leader: leadership cannot be transferred here"
 	}
-	return v.TurnStep(turn.Member, tracking.Restarting, text, func(next *tracking.Turn) {
-		next.Answer = next.Asked // this is the permission
-		next.To = ""
-	})
+	return v.TurnStep(turn.Member, tracking.Restarting, text, permit)
 }
 
 // reportOverdue is how long after MinHealthy a member may take to report that it is still healthy.

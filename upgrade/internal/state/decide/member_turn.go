@@ -125,8 +125,7 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 	}
 
 	// No coordinator has answered in time. Serve clients, and ask again once one does.
-	timedOut := v.unanswered(turn) && v.Local.RequestAge >= v.answerTimeout()
-	if v.Local.Drained && timedOut {
+	if v.Local.Drained && v.Local.isOverdue(&turn) {
 		retryIn := backoff.Delay(v.Local.UnansweredRequests, baseAnswerTimeout, time.Minute)
 		return Step{Do: ActUndrain, Wait: retryIn}
 	}
@@ -169,13 +168,12 @@ func (v *View) keepRestartRequested(turn tracking.Turn) Step {
 	if !v.Local.Drained {
 		return v.drainAndRequestRestart(turn)
 	}
-	requested := v.Local.Nonce != "" && turn.Asked == v.Local.Nonce
-	if !requested || v.Local.LeaseExpired {
+	if !v.Local.isRecordedIn(&turn) || v.Local.LeaseExpired {
 		return Step{Do: ActRequestRestart}
 	}
 
 	// Wait for the coordinator's answer.
-	return Step{Wait: max(v.answerTimeout()-v.Local.RequestAge, time.Millisecond)}
+	return Step{Wait: max(v.Local.answerDueIn(), time.Millisecond)}
 }
 
 // serveWhileDelayed returns the step of a member whose restart has to wait: it undoes its drain, if there is one.
@@ -212,21 +210,6 @@ func (v *View) restartRefused(turn tracking.Turn) bool {
 	return turn.Asked != "" && wait != nil && wait.Gate == GatePreRestart
 }
 
-// baseAnswerTimeout is how long a drained member initially waits for the answer to its restart request. A working
-// leader answers at once, so a longer silence means that there is none.
-const baseAnswerTimeout = 5 * time.Second
-
-// answerTimeout returns how long a drained member waits for the answer to its restart request: 5 seconds, then 10 and
-// 20 after unanswered requests. With a fixed timeout, a slow record would make every answer arrive too late.
-func (v *View) answerTimeout() time.Duration {
-	return backoff.Delay(v.Local.UnansweredRequests, baseAnswerTimeout, 4*baseAnswerTimeout)
-}
-
-// unanswered reports whether t holds a restart request of this process that has no answer yet.
-func (v *View) unanswered(t tracking.Turn) bool {
-	return v.Local.Nonce != "" && t.Asked == v.Local.Nonce && t.Answer == ""
-}
-
 // restartingStep returns the step of a member that has a permission to restart, and still runs the old binary. It
 // installs the new binary and restarts, if the permission can still be used.
 func (v *View) restartingStep(turn tracking.Turn) Step {
@@ -235,39 +218,22 @@ func (v *View) restartingStep(turn tracking.Turn) Step {
 		return v.RetryTurn(turn, why)
 	}
 
-	// A permission is valid only for the pending request of this process, and only until its lease expires.
-	answersOwnRequest := v.Local.Nonce != "" && turn.Answer == v.Local.Nonce
-	if !answersOwnRequest || v.Local.LeaseExpired {
-		return v.ReturnPermission(turn)
-	}
-
-	// Since the permission, this member may have been elected, or another voter may have begun to restart.
-	if v.MustTransferLeadership() || v.competingVoter(v.Self) != "" {
-		return v.ReturnPermission(turn)
+	if step := v.ReturnPermission(turn); step.Do != ActNothing {
+		return step
 	}
 	return Step{Do: ActInstallAndRestart}
 }
 
-// ReturnPermission returns the step that gives up an unusable permission to restart. The turn returns to the prepared
-// state, and the transcript explains why.
+// ReturnPermission returns the step that gives up the local member's permission to restart if it cannot be used, and
+// otherwise the zero Step. The turn returns to the prepared state, and the transcript explains why.
 func (v *View) ReturnPermission(turn tracking.Turn) Step {
-	var why string
-	switch {
-	case v.MustTransferLeadership():
-		why = "this member became the leader"
-	case v.Local.LeaseExpired:
-		why = "it was requested too long ago"
-	case v.competingVoter(turn.Member) != "":
-		why = v.competingVoter(turn.Member) + " is restarting, and is also a voter"
-	default:
-		why = "it was granted for an earlier request" // by another process, or before the drain was undone
+	why := v.whyNotStop(&turn, &v.Local.LocalRequest)
+	if why == "" {
+		return Step{}
 	}
 
 	text := "did not use its permission to restart: " + why + "; requesting it again"
-	return v.TurnStep(v.Self, tracking.Prepared, text, func(next *tracking.Turn) {
-		next.Asked = ""
-		next.Answer = ""
-	})
+	return v.TurnStep(v.Self, tracking.Prepared, text, WithdrawRequest)
 }
 
 // RetryTurn returns the step that starts the turn over after an exit of the process has interrupted it. After
@@ -278,8 +244,7 @@ func (v *View) RetryTurn(turn tracking.Turn, why string) Step {
 	}
 	return v.TurnStep(v.Self, tracking.Claimed, why+"; retrying", func(next *tracking.Turn) {
 		next.OldBoot = v.Boot
-		next.Asked = ""
-		next.Answer = ""
+		WithdrawRequest(next)
 		next.Left = time.Time{}
 		next.Attempt++
 	})
@@ -290,8 +255,7 @@ func (v *View) reportRejoining(turn tracking.Turn) Step {
 	text := "rejoining, runs " + v.TargetVersion(v.Self)
 	return v.TurnStep(v.Self, tracking.Rejoining, text, func(next *tracking.Turn) {
 		next.NewBoot = v.Boot
-		next.Asked = ""
-		next.Answer = ""
+		WithdrawRequest(next)
 		next.Left = cmp.Or(turn.Left, turn.Since)
 		next.Back = v.Now
 	})

@@ -81,24 +81,14 @@ func (v *View) coordinateRestartTurn(turn *tracking.Turn) Step {
 	}
 
 	if turn.State == tracking.Prepared {
-		return v.answerRollingRestartRequest(turn)
+		if v.viewForRestartGates(turn.Member).stopRefusal(turn.Member) != nil {
+			return v.revokeRestart() // the admission gate then reports the cause
+		}
+		if !v.Run.Restart.Drain { // in a drain, the operator's request gives the permission
+			return v.moveRestart(tracking.Restarting, permit)
+		}
 	}
 	return v.restartWaits(v.turnWait(*turn))
-}
-
-// answerRollingRestartRequest returns the leader's step for the prepared turn of a rolling restart or drain, whose
-// member has asked to restart. The step revokes the turn, permits the restart, or waits for the operator.
-func (v *View) answerRollingRestartRequest(turn *tracking.Turn) Step {
-	if turn.Member == v.Self && v.MustTransferLeadership() {
-		return v.revokeRestart()
-	}
-	if v.viewForRestartGates(turn.Member).checkLimits(GatePreRestart, turn.Member) != nil {
-		return v.revokeRestart() // the admission gate then reports the cause
-	}
-	if v.Run.Restart.Drain {
-		return v.restartWaits(v.turnWait(*turn)) // in a drain, the operator's request gives the permission
-	}
-	return v.moveRestart(tracking.Restarting, func(next *tracking.Turn) { next.Answer = next.Asked })
 }
 
 // finishTurn counts the member that has the turn of r as done.

@@ -3,7 +3,6 @@ package decide
 import (
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -60,22 +59,21 @@ func (v *View) mustUndrain() bool {
 	}
 
 	// Clients are waiting, so serve them again if anything delays the restart.
-	if !restart.InProgress() || restart.Wish == tracking.Cancel {
+	turn := restartTurnOf(&v.Run, v.Self)
+	if turn == nil || restart.Wish == tracking.Cancel {
 		return true
 	}
-	turn := restart.Turn
-	if turn == nil || turn.Asked != local.Nonce {
-		return true // the turn was revoked, so it no longer holds this member's request
-	}
 
-	answerTimeout := backoff.Delay(turn.Attempt, baseAnswerTimeout, time.Hour)
-	if turn.State == tracking.Prepared && local.RequestAge >= answerTimeout {
-		return true // no leader has answered in time
+	request := &LocalRequest{
+		Nonce:              local.Nonce,
+		RequestAge:         local.RequestAge,
+		LeaseExpired:       local.RequestAge >= restart.Rules.RestartLease,
+		UnansweredRequests: turn.Attempt,
 	}
-	if local.RequestAge >= restart.Rules.RestartLease {
-		return true // a permission could no longer be used
+	if turn.State != tracking.Prepared {
+		return v.whyNotStop(turn, request) != ""
 	}
-	return v.MustTransferLeadership() // a leadership transfer would delay the restart too
+	return !request.isRecordedIn(turn) || request.isOverdue(turn) || request.LeaseExpired || v.MustTransferLeadership()
 }
 
 // ownRestart returns the local member's next step in its turn of a rolling restart.
@@ -130,8 +128,7 @@ func (v *View) handleLapsedRestartPermission(turn tracking.Turn) Step {
 	}
 	return v.moveRestart(tracking.Granted, func(next *tracking.Turn) {
 		next.Attempt++
-		next.Asked = ""
-		next.Answer = ""
+		WithdrawRequest(next)
 	})
 }
 
