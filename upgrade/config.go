@@ -78,8 +78,9 @@ type Config struct {
 	// A cluster member drains before it asks the leader for permission to restart, and calls undo if that is refused. A
 	// standalone server drains as late as possible, right before Stop.
 	//
-	// If Drain fails or exceeds DrainTimeout in a rollback, the rollback continues and aborts the requests in flight.
-	// If you wrap restart.Sockets.Drain, pass ctx to it so that it counts those requests.
+	// If Drain fails or exceeds DrainTimeout, the upgrade fails. A rollback continues instead, and aborts the requests
+	// in flight. If you wrap restart.Sockets.Drain, pass ctx to it, so that it can give up early for a slow request,
+	// and count those that it aborts.
 	Drain func(ctx context.Context) (undo func(), err error)
 
 	// Startable returns nil if the server could start again now: its configuration would load, and the files that it
@@ -277,8 +278,8 @@ type Config struct {
 	StopTimeout time.Duration
 
 	// BusyTimeout is how long Busy and long requests can postpone an upgrade, from the first reason. The default is one
-	// hour. A drain would keep all new clients waiting for a long download or upload, so the server waits for those
-	// that make progress while it still accepts: see docs/reference/lifecycle.md.
+	// hour. A drain would keep all new clients waiting for a slow request, so the server waits for those while it still
+	// accepts. A request that makes no progress gets at most two minutes: see docs/reference/lifecycle.md.
 	BusyTimeout time.Duration
 
 	// StageTimeout limits the distribution of an archive to all members. The default is 10 minutes.

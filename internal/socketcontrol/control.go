@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -28,6 +30,14 @@ type Control interface {
 	// Draining is restart.Sockets.Draining for the library's own handlers. Unlike that method, it does not suggest that
 	// the application ends its requests at a drain.
 	Draining() <-chan struct{}
+
+	// AnnounceShutdown closes Draining, and ends streams as a drain does, until ctx is done or end is called. Call it
+	// right before the application's servers are shut down, and end afterwards. It does not pause accepting.
+	AnnounceShutdown(ctx context.Context) (end func())
+
+	// StopServer calls stop, such as the Shutdown of an http.Server. If that server is left with only handlers whose
+	// connections the library has closed, it cancels the context of stop, which is then no error.
+	StopServer(ctx context.Context, stop func(context.Context) error) error
 
 	// HandOverObstacles returns what would keep a second process from taking over, as far as that can be detected.
 	HandOverObstacles(ctx context.Context) []error
@@ -80,8 +90,42 @@ type Patience struct {
 	Waits      bool      // false if the wait was skipped, overruled or used up
 	CutsSilent bool      // silent requests are aborted without a wait, whatever their method
 
-	// Aborted is called with the route of each request that a drain aborts. It may be nil.
-	Aborted func(route string)
+	Report *DrainReport // may be nil
+}
+
+// A DrainReport tells the engine what a drain has done about slow requests. The application's Drain hook stands between
+// the two, and may replace the error or drain in another goroutine. A nil DrainReport records nothing.
+type DrainReport struct {
+	mu      sync.Mutex
+	aborted []string
+	gaveUp  bool
+}
+
+// NoteAborted records that a request for route was aborted.
+func (r *DrainReport) NoteAborted(route string) {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.aborted = append(r.aborted, route)
+}
+
+// NoteGaveUp records that the drain has returned [ErrWaitFirst].
+func (r *DrainReport) NoteGaveUp() {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.gaveUp = true
+}
+
+// Result returns the route of each aborted request, and whether the drain has given up.
+func (r *DrainReport) Result() (aborted []string, gaveUp bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.aborted), r.gaveUp
 }
 
 type patienceKey struct{}

@@ -94,7 +94,7 @@ const CheckDataHook = "data-hook"
 const CheckDataReadable = "data-readable"
 
 // CheckBusy is the ID to list among the skipped checks to ignore the Busy hook and long requests, for which a server
-// postpones its upgrade. No [Check] has this ID.
+// postpones its upgrade. Requests that make no progress are then cut. No [Check] has this ID.
 const CheckBusy = "busy"
 
 // A Check is the outcome of testing one prerequisite of an upgrade, such as free disk space or a valid signature.

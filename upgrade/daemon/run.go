@@ -171,6 +171,7 @@ func (s *Server) run(ctx context.Context, framework *framework, calls *deferred.
 		return err
 	}
 	config := s.settings()
+	config.WrapStopHook()
 	config.UseDeferredCalls(calls)
 	config.Deferred.CatchStopSignals()
 	if err := s.cluster.Attach(config, &app); err != nil {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -150,5 +151,45 @@ func TestServeReturnsForAReason(t *testing.T) {
 				t.Errorf("it %s: %s", reason, log)
 			}
 		})
+	}
+}
+
+// With this ShutdownTimeout, a stream that is not ended outlasts the test.
+func TestShutdownEndsEventStreams(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	s := booted(t)
+	s.ShutdownTimeout = time.Hour
+	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		http.NewResponseController(w).Flush()
+		<-t.Context().Done() // it ignores its own
+	})}
+	l, err := s.Listen("tcp", "127.0.0.1:0")
+	if err := errors.Join(err, s.Sockets.Attach(srv)); err != nil {
+		t.Fatal(err)
+	}
+	s.OnStop(func(ctx context.Context) error { // it runs after the server's stop, and keeps its time
+		select {
+		case <-ctx.Done():
+			return errors.New("a later stop function is interrupted")
+		case <-time.After(400 * time.Millisecond):
+			return nil
+		}
+	})
+	s.Add(func() error { return srv.Serve(l) }, srv.Shutdown)
+
+	ctx, shutDown := context.WithCancel(t.Context())
+	go func() {
+		resp, err := http.Get("http://" + l.Addr().String())
+		shutDown()
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer resp.Body.Close()
+		io.Copy(io.Discard, resp.Body)
+	}()
+	if err := s.Run(ctx); err != nil {
+		t.Error(err)
 	}
 }

@@ -94,6 +94,6 @@ type Config struct {
 	NoSocket bool
 
 	// ShutdownTimeout is how long a shutdown waits for requests in flight. The default is 10 seconds. Requests that
-	// take longer are aborted, with a warning in the log.
+	// take longer are aborted, with a warning in the log. Event streams are ended first, as in a restart.
 	ShutdownTimeout time.Duration
 }

@@ -267,6 +267,7 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 		return err
 	}
 	config := s.settings()
+	config.WrapStopHook()
 	config.UseDeferredCalls(s.service.NewDeferredCalls())
 	if s.handlesSignals {
 		config.Deferred.CatchStopSignals()
@@ -289,10 +290,11 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 	}
 
 	// If accept has returned ErrServerClosed before the engine shuts srv down, the application has closed srv itself.
+	// If it has only reacted to Draining, it relies on this package to wait for the requests.
 	var closedByApp atomic.Bool
 	serveClients := func() error {
 		err := accept()
-		closedByApp.Store(errors.Is(err, http.ErrServerClosed))
+		closedByApp.Store(errors.Is(err, http.ErrServerClosed) && !config.IsDraining())
 		return err
 	}
 	shutdown := func(ctx context.Context) error {

@@ -30,12 +30,7 @@ func (s *Sockets) abortRequests(p socketcontrol.Patience, list []slowRequest) {
 		if r.id.conn.abort(r.q) {
 			aborted = append(aborted, r)
 			s.long.cut.Add(1)
-		}
-	}
-
-	if p.Aborted != nil {
-		for _, r := range aborted {
-			p.Aborted(r.route())
+			p.Report.NoteAborted(r.route())
 		}
 	}
 	s.logClients(splitSlow(aborted))
@@ -57,9 +52,7 @@ func (t *tracker) abort(q *request) bool {
 	}
 
 	if q.http1 && t.raw != nil {
-		t.askedToClose.Store(false) // do not count it as retired
-		t.raw.Close()
-		t.markClosed()
+		t.closeUnderHandler()
 	}
 	if q.cancel != nil {
 		q.cancel(ErrDraining)

@@ -43,13 +43,6 @@ func (s *transferServer) endWait() {
 	s.patience.Waits = false
 }
 
-// collectAborted returns the list to which drains add the routes that they abort.
-func (s *transferServer) collectAborted() *[]string {
-	routes := new([]string)
-	s.patience.Aborted = func(route string) { *routes = append(*routes, route) }
-	return routes
-}
-
 func TestWaitForASilentRequestHasALimit(t *testing.T) {
 	s := newTransferServer(t, overHTTP1, Config{})
 	s.silent(http.MethodGet, "/poll/secret")
@@ -79,7 +72,7 @@ func TestAwaitedReadIsAborted(t *testing.T) {
 		for _, request := range []string{"GET /hang", "GET /flush-and-hang", "GET /poll/", "HEAD /poll/"} {
 			t.Run(protocol+" "+request, func(t *testing.T) {
 				s := newTransferServer(t, protocol, Config{DrainBound: forever, Quiet: 50 * time.Millisecond})
-				aborted := s.collectAborted()
+				s.patience.Report = new(socketcontrol.DrainReport)
 				method, path, _ := strings.Cut(request, " ")
 				result := s.silent(method, path)
 				s.wantAwaited(request)
@@ -91,8 +84,9 @@ func TestAwaitedReadIsAborted(t *testing.T) {
 				if <-result == nil {
 					t.Error("the response looks complete")
 				}
-				if cut := s.restartCost().Counts.Cut; cut != 1 || !slices.Equal(*aborted, []string{request}) {
-					t.Errorf("%d requests are counted as cut, and %q are reported", cut, *aborted)
+				aborted, _ := s.patience.Report.Result()
+				if cut := s.restartCost().Counts.Cut; cut != 1 || !slices.Equal(aborted, []string{request}) {
+					t.Errorf("%d requests are counted as cut, and %q are reported", cut, aborted)
 				}
 			})
 		}
@@ -213,5 +207,20 @@ func TestReadIsAbortedBeforeAShutdown(t *testing.T) {
 	err := s.control.CheckRequests(socketcontrol.WithPatience(t.Context(), s.patience), true)
 	if err != nil || <-result == nil {
 		t.Errorf("the check ends with %v, or the response looks complete", err)
+	}
+}
+
+// The server could not accept again, so giving up would leave it down.
+func TestDrainContinuesAfterTheApplicationHasShutDown(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{DrainBound: 2 * reactionTime})
+	s.silent(http.MethodGet, "/hang")
+	draining := s.Draining()
+	go func() {
+		<-draining
+		s.servers[0].Shutdown(t.Context())
+	}()
+
+	if err := s.drainAsEngine(); err != nil {
+		t.Error(err)
 	}
 }

@@ -73,8 +73,8 @@ func (s *Sockets) runStops(ctx context.Context) error {
 		s.hasWaiter.Store(!inHandOver)
 		defer s.hasWaiter.Store(false)
 
-		// Pause accepting, unless a drain has done so.
-		if !isClosed(s.drainingChannel()) {
+		// Pause accepting, unless a drain has done so. A shutdown closes Draining without a pause.
+		if !s.pausedByDrain() {
 			_ = s.pause(ctx, s.gates()) // if this fails, accepting ends when the stop functions close the listeners
 			s.announcePause()
 		}
@@ -95,6 +95,13 @@ func (s *Sockets) runStops(ctx context.Context) error {
 	return s.stops.err
 }
 
+// pausedByDrain reports whether a drain is in effect, and has stopped accepting.
+func (s *Sockets) pausedByDrain() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.drain != nil && isClosed(s.draining)
+}
+
 // warnOfClosedAfterStop logs the number of connections that outlasted their stop functions and had to be closed. It
 // logs nothing if that is expected: with CloseAfter, or in a hand-over.
 func (s *Sockets) warnOfClosedAfterStop(closed int64) {
@@ -108,8 +115,6 @@ func (s *Sockets) warnOfClosedAfterStop(closed int64) {
 func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error) error {
 	// A connection is orphaned if it is opaque (hijacked or non-HTTP) and its listener has been closed.
 	orphaned := func(t *tracker) bool { return t.opaque() && isClosed(t.gate.closed) }
-	// An opaque connection is hijacked if an HTTP server has reported a state for it.
-	hijacked := func(t *tracker) bool { return t.opaque() && t.state.Load() != noState }
 
 	var err error // may be read only after returned is closed
 	begun := s.now()
@@ -117,14 +122,14 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 	go func() {
 		defer s.notify()
 		defer close(returned)
-		err = stop(ctx)
+		err = s.stopServer(ctx, stop)
 	}()
 
 	// Wait until stop has returned and the orphaned connections have closed, or until the grace period ends.
 	if !s.awaitClients(ctx, begun, returned, orphaned) {
 		// The grace period has ended. Hijacked connections are closed too, since they cannot be attributed to a stop
 		// function. All other connections are left to later stop functions.
-		s.closeAll(func(t *tracker) bool { return orphaned(t) || hijacked(t) })
+		s.closeAll(func(t *tracker) bool { return orphaned(t) || t.hijacked() })
 	}
 
 	if !stopReturnsInTime(ctx, returned) {

@@ -33,6 +33,12 @@ func (c control) ProtectSocketFiles() func()      { return c.s.protectSocketFile
 
 func (c control) AwaitSelfConnection(ctx context.Context) bool { return c.s.awaitSelfConnection(ctx) }
 
+func (c control) AnnounceShutdown(ctx context.Context) func() { return c.s.announceShutdown(ctx) }
+
+func (c control) StopServer(ctx context.Context, stop func(context.Context) error) error {
+	return c.s.stopServer(ctx, stop)
+}
+
 func (c control) FilterRequests(admits socketcontrol.Filter) { c.s.filter.Store(&admits) }
 
 func (c control) ServesHTTP() bool {

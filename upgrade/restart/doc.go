@@ -55,7 +55,7 @@
 //   - A connection that has reached the kernel's accept queue is neither refused nor reset. It waits. The queue must be
 //     long enough: the backlog has to exceed connections per second times the length of the pause.
 //   - A request that has reached a handler is answered in full by the same binary, or listed in the error of a Drain
-//     that was undone.
+//     that was undone. Only the upgrade engine and the settings of [Config] have a drain abort one.
 //   - Between Drain and its undo, or the exec, no handler starts. Incoming data stays in the kernel.
 //   - If a drain is undone or an exec fails, nothing is lost.
 //
@@ -129,9 +129,11 @@
 //   - Draining: sockets.go has Config and its defaults, and drain_clients.go lets clients finish.
 //     longlived_connections.go has the policy for clients that never do, and event_streams.go distinguishes streams
 //     from downloads. attached_stops.go runs a server's own stop functions, and keep_during_stop.go preserves the
-//     sockets that they close. wait_for_transfers.go selects the long requests for which the upgrade engine waits
-//     before it drains, and transfer_progress.go measures them. drain_idle_connections.go closes idle connections,
-//     and drain_warnings.go predicts what would block a drain.
+//     sockets that they close. drain_idle_connections.go closes idle connections, and drain_warnings.go predicts what
+//     would block a drain. shutdown.go ends streams before the process exits.
+//   - Slow requests: list_slow_requests.go finds them, with the measurements of transfer_progress.go.
+//     wait_for_slow_requests.go selects those for which the upgrade engine waits, after the test in trial_pause.go.
+//     abort_requests.go ends those that stay silent, and abandoned_handlers.go keeps their handlers from delaying a stop.
 //   - Passing sockets: pass_sockets_unix.go lists the files for the next binary. exec_unix.go, successor_unix.go (for a
 //     hand-over) and lend_to_watchdog_unix.go (for the watchdog) transfer them. inherit_sockets.go receives them, and
 //     match_address.go finds the one that the application requests. socket_activation.go takes over those of a

@@ -34,6 +34,7 @@ const (
 // A drain holds the timing of the current drain, which lasts until it is undone or the binary is replaced.
 type drain struct {
 	begun  time.Time
+	gates  []*gate       // the listeners that it pauses
 	paused instant       // when accepting paused
 	waited time.Duration // how long the drain took
 
@@ -64,7 +65,8 @@ type drain struct {
 //
 // If requests are still in flight at DrainBound, or if ctx ends, the drain is undone and nothing is lost. In the first
 // case the error lists the requests. With [Config.CutRequests], Drain succeeds instead and leaves them running. It does
-// the same with the context that upgrade.Config.Drain gets in a rollback, even at that context's deadline.
+// the same with the context that upgrade.Config.Drain gets in a rollback, even at that context's deadline. With that
+// of an upgrade, it may give up early for a slow request, or abort a silent one: see upgrade.Config.BusyTimeout.
 //
 // undo resumes serving, including the connections that have arrived meanwhile. It may be called more than
 // once. To replace the binary, call Restart of [Sockets.Exec] before undo. Until undo is called, another Drain fails
@@ -131,9 +133,9 @@ func (s *Sockets) beginDrain(stopFollows bool) (*drain, []*gate, error) {
 	if s.drain != nil {
 		return nil, nil, ErrDraining
 	}
-	s.drain = &drain{begun: time.Now()}
+	s.drain = &drain{begun: time.Now(), gates: s.gatesLocked()}
 	s.long.begin(stopFollows)
-	return s.drain, s.gatesLocked(), nil
+	return s.drain, s.drain.gates, nil
 }
 
 // drainSteps performs the three steps of Drain: it asks clients to disconnect, pauses the listeners in gates, and waits

@@ -51,8 +51,9 @@ type classifier struct {
 	routed  *http.Request // the request on which a router sets its Pattern
 	asked   bool          // the client asked for server-sent events
 
-	status int
-	events bool // the response has begun as an event stream
+	status   int
+	events   bool // the response has begun as an event stream
+	withheld bool // the response would end an EventSource for good, and is not sent
 }
 
 // classify wraps the next handler of h in a classifier for r, which detects streaming responses, so that a drain need not wait for
@@ -96,18 +97,28 @@ func (q *request) askToReconnect(h http.Header) {
 	}
 }
 
-// ServeHTTP calls the wrapped handler. If a drain cancelled the request as an event stream and the response turns out
-// to be something else, it aborts the response, so that the client does not mistake a part for the whole.
+// ServeHTTP calls the wrapped handler. If a restart has interrupted a request for events, and the response turns out to
+// be something else, it aborts the response. An EventSource reconnects after a network error, but never after such a
+// response. Any other client might mistake a part for the whole.
 func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.routed = r
 	c.handler.ServeHTTP(w, r)
 	c.completed = r.Context().Err() == nil
 
-	cancelled := c.cancelled.Load()
-	if cancelled && c.status < 300 && !c.events && mediaType(w.Header()) != eventStreamType {
+	if !c.withheld && !c.interrupted() {
+		return
+	}
+	endsAsEvents := c.events || mediaType(w.Header()) == eventStreamType
+	if c.withheld || !endsAsEvents {
 		c.t.resetOnClose()
 		panic(http.ErrAbortHandler)
 	}
+}
+
+// interrupted reports whether a restart or shutdown may have made the handler of an event stream give up, through its
+// context, Draining, or a resource that has been closed.
+func (c *classifier) interrupted() bool {
+	return c.cancelled.Load() || (c.asked && c.t.s.paused.Load())
 }
 
 // Observe implements traffic.Observer. It classifies the response as ordinary, a stream or an event stream, by its
@@ -117,6 +128,12 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 	// The first flush makes the classification final. Only the handler's goroutine changes this field.
 	if c.flushed {
 		return
+	}
+
+	// The handler may flush its error, so waiting until it returns would be too late.
+	if c.status == 0 && status != http.StatusOK && c.interrupted() {
+		c.withheld = true
+		c.failWrites()
 	}
 
 	kind := c.classifyResponse(h, flushed)

@@ -100,3 +100,11 @@ func TestHijackedConnectionBlocksNothing(t *testing.T) {
 	}
 	drained(t, s)()
 }
+
+func TestRefusalOfEventsArrivesOutsideARestart(t *testing.T) {
+	t.Parallel()
+	_, addr := local(t, Config{}, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
+	if resp := begin(t, addr, eventStreamType); resp.StatusCode != http.StatusUnauthorized {
+		t.Errorf("the client gets %s", resp.Status)
+	}
+}

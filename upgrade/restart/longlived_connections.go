@@ -36,6 +36,9 @@ func (t *tracker) opaque() bool {
 	return t.raw != nil && !t.h2c.Load() && withoutHTTP
 }
 
+// hijacked reports whether a handler of an attached server has taken over the connection, as for a WebSocket.
+func (t *tracker) hijacked() bool { return t.opaque() && t.state.Load() != noState }
+
 // assess decides whether a drain waits for the connection t, closes it or ignores it. It adds the policy for long-lived
 // connections, such as WebSockets, to the activity that judge reports. A drain, its error and the warnings before it
 // all use this verdict. seq is t's activity counter, and at is when to check again, or 0. leftToStop is true if the
@@ -140,8 +143,6 @@ func (s *Sockets) closeOverdue(t *tracker) {
 	} else {
 		s.long.cut.Add(1)
 	}
-	t.askedToClose.Store(false) // do not count it as retired
 	t.resetOnClose()
-	t.raw.Close()
-	t.markClosed()
+	t.closeUnderHandler()
 }

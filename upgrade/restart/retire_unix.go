@@ -38,8 +38,13 @@ func (h *handOver) retire(ctx context.Context) *retirement {
 	}
 	clients, endClients := h.retirementContext(ctx, r.until, 0)
 	stops, endStops := h.retirementContext(ctx, r.until.Add(h.stopTimeout()), hurriedStop)
+
+	// Event streams may linger like other connections, but do not delay a process that is asked to stop.
+	keepStreams := context.AfterFunc(h.stopEarly, func() { h.s.keepEndingStreams(clients) })
+
 	go func() {
 		defer close(r.done)
+		defer keepStreams()
 		defer endClients()
 		defer endStops()
 		h.finishWork(clients, stops)

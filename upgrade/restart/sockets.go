@@ -137,10 +137,11 @@ type Sockets struct {
 	stops  ownStops
 	killed killedChildren
 
-	connMu   sync.Mutex
-	conns    map[*tracker]struct{}
-	foreign  sync.Map // net.Conn -> *tracker, for attached servers with their own listeners
-	hijacked sync.Map // the local net.Addr of a hijacked connection -> *tracker
+	connMu    sync.Mutex
+	conns     map[*tracker]struct{}
+	abandoned []*tracker // closed while their handlers were running
+	foreign   sync.Map   // net.Conn -> *tracker, for attached servers with their own listeners
+	hijacked  sync.Map   // the local net.Addr of a hijacked connection -> *tracker
 
 	filter    atomic.Pointer[socketcontrol.Filter] // nil unless requests are filtered
 	h2c       atomic.Bool                          // a server speaks HTTP/2 on hijacked connections
@@ -302,7 +303,7 @@ func (s *Sockets) Last() Report {
 
 // Draining returns a channel that is closed once a drain has paused accepting. End streams and long polls then: their
 // clients reconnect, and the new binary serves them. It is not closed earlier, because clients would reconnect to this
-// binary at once.
+// binary at once. Packages httpserver and daemon also close it at a shutdown, right before they stop the servers.
 //
 // Undoing a drain replaces the channel, so call Draining each time instead of storing the result.
 //

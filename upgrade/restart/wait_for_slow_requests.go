@@ -156,7 +156,12 @@ func (s *Sockets) checkSlowRequests(ctx context.Context, abort bool) error {
 	}
 
 	plan := s.planSlowRequests(p)
+	if s.paused.Load() && s.closedListenerInPause() { // the application has shut its server down, and cannot resume
+		plan.await = nil
+		plan.refuse = nil
+	}
 	if len(plan.await) > 0 {
+		p.Report.NoteGaveUp()
 		return fmt.Errorf("restart: drain: %w: %s", socketcontrol.ErrWaitFirst, describeSlowRequests(plan.await))
 	}
 	if len(plan.refuse) > 0 {
@@ -168,4 +173,12 @@ func (s *Sockets) checkSlowRequests(ctx context.Context, abort bool) error {
 		s.abortRequests(p, plan.abort)
 	}
 	return nil
+}
+
+// closedListenerInPause reports whether the application has closed one of the listeners that the current drain has
+// paused.
+func (s *Sockets) closedListenerInPause() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.drain != nil && slices.ContainsFunc(s.drain.gates, func(g *gate) bool { return isClosed(g.closed) })
 }

@@ -134,6 +134,7 @@ func (s *transferServer) routes() http.Handler {
 	mux.Handle("/events", repeat(eventStreamType, never))
 	mux.Handle("/lines-until-drain", repeat("application/x-ndjson", s.Draining))
 	mux.HandleFunc("/hang", hang)
+	mux.HandleFunc("/gives-up/{reaction}", s.givesUp)
 	mux.HandleFunc("/hijack", func(w http.ResponseWriter, r *http.Request) {
 		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
 			defer conn.Close()

@@ -42,12 +42,14 @@ type departure struct {
 }
 
 var departures = map[string]departure{
-	"upgrade":                       {command: upgradeCommand},
-	"restart":                       {command: restartCommand},
-	"hand-over with Release":        {command: upgradeCommand, env: "HAND_OVER=release"},
-	"restart with Release":          {command: restartCommand, env: "HAND_OVER=release"},
-	"beside a stream":               {command: upgradeCommand, stream: true},
-	"with Release, beside a stream": {command: upgradeCommand, env: "HAND_OVER=release", stream: true},
+	"upgrade":                        {command: upgradeCommand},
+	"restart":                        {command: restartCommand},
+	"hand-over with Release":         {command: upgradeCommand, env: "HAND_OVER=release"},
+	"restart with Release":           {command: restartCommand, env: "HAND_OVER=release"},
+	"with Shutdown as the Stop hook": {command: upgradeCommand, env: "SHUTDOWN_IN_STOP=1"},
+	"with its own Drain hook":        {command: upgradeCommand, env: "OWN_DRAIN=1"},
+	"beside a stream":                {command: upgradeCommand, stream: true},
+	"with Release, beside a stream":  {command: upgradeCommand, env: "HAND_OVER=release", stream: true},
 }
 
 func (d departure) start(t *testing.T, env ...string) app {
@@ -63,7 +65,7 @@ func (d departure) start(t *testing.T, env ...string) app {
 
 func TestRestartWaitsForASilentRequest(t *testing.T) {
 	t.Parallel()
-	matrix := tiertest.NewMatrix(t, "upgrade", "with Release, beside a stream")
+	matrix := tiertest.NewMatrix(t, "upgrade", "with its own Drain hook", "with Release, beside a stream")
 	for name, d := range departures {
 		matrix.Run(name, func(t *testing.T) {
 			s := d.start(t)
@@ -84,7 +86,7 @@ func TestRestartWaitsForASilentRequest(t *testing.T) {
 
 func TestSilentReadIsAbortedAfterItsWait(t *testing.T) {
 	t.Parallel()
-	matrix := tiertest.NewMatrix(t, "restart", "hand-over with Release")
+	matrix := tiertest.NewMatrix(t, "restart", "hand-over with Release", "with Shutdown as the Stop hook")
 	for name, d := range departures {
 		matrix.Run(name, func(t *testing.T) {
 			s := d.start(t, "BUSY_TIMEOUT=1s")

@@ -257,6 +257,8 @@ func (r *running) serve(shutdownRequest context.Context) error {
 	// Shut the application's servers down, and the command socket last.
 	shutdownCtx, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
 	defer stop()
+	endAnnouncement := r.c.control().AnnounceShutdown(shutdownCtx)
+	defer endAnnouncement()
 	errs = append(errs, r.app.Shutdown(shutdownCtx))
 	commands.Wait()
 	if r.commands != nil {
@@ -322,15 +324,17 @@ func (r *running) afterServer(ctx context.Context, err error) error {
 	r.restarts.serverEnded.Store(true)
 
 	// The application may stop its servers as part of a restart, and Run must not return then.
+	forRestart := r.c.IsDraining() // also in a trial pause, which no restart follows
 	if aborted := r.restarts.aborted(); aborted != nil {
+		forRestart = true
 		select {
 		case <-aborted:
 		case <-ctx.Done():
 		}
-		if isCleanShutdown(err) {
-			return r.c.errorf("the server was shut down for a restart that did not take place; start it again, " +
-				"and call Shutdown in Upgrade.Stop, not before")
-		}
+	}
+	if forRestart && isCleanShutdown(err) {
+		return r.c.errorf("the server was shut down for a restart that did not take place; start it again, " +
+			"and call Shutdown in Upgrade.Stop, not before")
 	}
 
 	if isCleanShutdown(err) {
@@ -343,10 +347,28 @@ func isCleanShutdown(err error) bool { return err == nil || errors.Is(err, http.
 
 // ShutdownHTTP shuts srv down, and cuts off the requests that outlast ctx.
 func (c *Config) ShutdownHTTP(ctx context.Context, srv *http.Server) error {
-	err := srv.Shutdown(ctx)
+	err := c.control().StopServer(ctx, srv.Shutdown)
 	if errors.Is(err, context.DeadlineExceeded) {
 		c.Upgrade.Logger.Warn("requests did not finish in time, and are cut off", "after", c.ShutdownLimit())
 		return srv.Close()
 	}
 	return err
+}
+
+// WrapStopHook keeps the application's Stop hook from waiting for the handlers of aborted requests, in case it shuts
+// its HTTP server down. Call it before anything is added to that hook.
+func (c *Config) WrapStopHook() {
+	if stop := c.Upgrade.Stop; stop != nil {
+		c.Upgrade.Stop = func(ctx context.Context) error { return c.control().StopServer(ctx, stop) }
+	}
+}
+
+// IsDraining reports whether the application has been notified of a drain or shutdown.
+func (c *Config) IsDraining() bool {
+	select {
+	case <-c.control().Draining():
+		return true
+	default:
+		return false
+	}
 }

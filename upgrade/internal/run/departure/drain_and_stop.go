@@ -147,16 +147,18 @@ func (d *Departure) Drain(ctx context.Context, k Kind) (cut string, err error) {
 		return cut, nil
 	}
 
-	var aborted abortedRequests
 	patience := d.postponed.patience()
-	patience.Aborted = aborted.add
+	patience.Report = new(socketcontrol.DrainReport)
 	d.undo, err = app.drain(socketcontrol.WithPatience(ctx, patience), policy)
 
-	// If the operator tries again, the requests of that time are awaited.
-	if err != nil && !errors.Is(err, socketcontrol.ErrWaitFirst) {
-		d.resetPostponement(d.postponed.id)
+	aborted, gaveUp := patience.Report.Result()
+	switch {
+	case err != nil && gaveUp:
+		err = socketcontrol.ErrWaitFirst
+	case err != nil:
+		d.resetPostponement(d.postponed.id) // if the operator tries again, the requests of that time are awaited
 	}
-	return aborted.describe(), err
+	return describeAborted(aborted), err
 }
 
 // drain checks the slow requests while the server still accepts. It then calls the Drain hook and waits for it, unless
@@ -206,29 +208,13 @@ func drainError(cause error, stall time.Duration) error {
 	return fmt.Errorf("could not drain its clients: %w", cause)
 }
 
-// abortedRequests collects the routes of the requests that a drain aborts. An application's hook may drain in another
-// goroutine.
-type abortedRequests struct {
-	mu     sync.Mutex
-	routes []string
-}
-
-func (a *abortedRequests) add(route string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.routes = append(a.routes, route)
-}
-
-// describe returns a note on the aborted requests, or "" if there are none.
-func (a *abortedRequests) describe() string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if len(a.routes) == 0 {
+// describeAborted returns a note on the aborted requests with the given routes, or "" if there are none.
+func describeAborted(routes []string) string {
+	if len(routes) == 0 {
 		return ""
 	}
-
-	routes := slices.Compact(slices.Sorted(slices.Values(a.routes)))
-	return printableLine(situation.AnnouncedCut(len(a.routes)) + ": " + strings.Join(routes, ", "))
+	distinct := slices.Compact(slices.Sorted(slices.Values(routes)))
+	return printableLine(situation.AnnouncedCut(len(routes)) + ": " + strings.Join(distinct, ", "))
 }
 
 // undoDrain calls resume, the function that the Drain hook has returned, unless that is nil.

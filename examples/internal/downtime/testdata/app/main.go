@@ -46,7 +46,21 @@ func main() {
 		defer lock.Close()
 		must(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
 	}
-	must(self.ListenAndServe(&http.Server{Addr: os.Getenv("ADDR"), Handler: routes(self)}))
+
+	srv := &http.Server{Addr: os.Getenv("ADDR"), Handler: routes(self)}
+	if os.Getenv("OWN_DRAIN") != "" {
+		self.Upgrade.Drain = func(ctx context.Context) (func(), error) {
+			undo, err := self.Sockets.Drain(ctx)
+			if err != nil {
+				return nil, errors.New(err.Error()) // hides the cause
+			}
+			return undo, nil
+		}
+	}
+	if os.Getenv("SHUTDOWN_IN_STOP") != "" {
+		self.Upgrade.Stop = srv.Shutdown
+	}
+	must(self.ListenAndServe(srv))
 }
 
 func configure(self *httpserver.Server) {
@@ -133,6 +147,11 @@ func routes(self *httpserver.Server) http.Handler {
 			time.Sleep(20 * time.Millisecond)
 		}
 		fmt.Fprint(w, version)
+	})
+	mux.HandleFunc("/events", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		http.NewResponseController(w).Flush()
+		<-r.Context().Done()
 	})
 	mux.HandleFunc("/feed", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/x-ndjson")
