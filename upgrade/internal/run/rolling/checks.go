@@ -30,17 +30,14 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		return err
 	}
 
-	// Check the other members. Also note for every member, including this one, whether it is unready, and whether it is
-	// up to date. An empty AtPath means that the installed file is the running binary.
-	unready := map[string]bool{
-		v.Self: r.c.Health.Failing(ctx) || mayKeepExiting(v, v.Self, time.Since(r.c.Started.At)),
+	own := peerapi.Report{
+		Ready:         !r.c.Health.Failing(ctx),
+		FailsRequests: len(r.c.Canary.OnlyFailing()) > 0,
+		AtPath:        r.c.Binaries.AtPath(ctx),
+		Uptime:        time.Since(r.c.Started.At),
 	}
-	upToDate := map[string]bool{v.Self: r.c.Binaries.AtPath(ctx) == ""}
-	failing := map[string]bool{v.Self: len(r.c.Canary.OnlyFailing()) > 0}
+	reports := map[string]peerapi.Report{v.Self: own}
 	for _, report := range others {
-		failing[report.Member] = report.FailsRequests
-		unready[report.Member] = !report.Ready || mayKeepExiting(v, report.Member, report.Uptime)
-		upToDate[report.Member] = report.AtPath == ""
 		if v.Fleet && v.OnTrial(report.Member) {
 			// In a fleet, v knows of a trial from the record, even if the report does not mention it.
 			report.OnTrial = true
@@ -48,15 +45,31 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		if err := r.checkReport(&report, situation.RestartsMember(want.Named, report.Member), want); err != nil {
 			return err
 		}
+		reports[report.Member] = report
 	}
 
-	want.Pending = safestRestartOrder(want, unready, failing, upToDate)
+	unready := func(id string) bool {
+		report, answered := reports[id]
+		return answered && (!report.Ready || mayKeepExiting(v, id, report.Uptime))
+	}
+	if err := checkOthersReady(v, want, unready); err != nil {
+		return err
+	}
 
-	if needsOthersReady(v, want, unready) {
-		if err := checkOthersReady(v, want, unready); err != nil {
-			return err
+	// A repeated attempt with a bad setting or package must harm no further member. So those that are unready or fail
+	// their requests go first, and then those that already run their installed file, whose AtPath is empty.
+	rank := func(id string) int {
+		report, answered := reports[id]
+		switch {
+		case unready(id) || report.FailsRequests:
+			return 0
+		case want.Installed && answered && report.AtPath == "":
+			return 1
 		}
+		return 2
 	}
+	want.Pending = slices.SortedStableFunc(slices.Values(want.Pending), func(a, b string) int { return rank(a) - rank(b) })
+
 	if err := r.checkSelfNamingHolders(ctx, v, want); err != nil {
 		return err
 	}
@@ -89,28 +102,6 @@ func (r *Restarter) Objection(ctx context.Context, want *tracking.Restart) *peer
 		Message: no.Message, Remedy: no.Remedy, File: file.Digest}
 }
 
-// needsOthersReady reports whether the members outside the restart want must be ready. That is so if it stops a ready
-// member of a cluster, because the gates that permit each restart there may not know of readiness.
-func needsOthersReady(v *decide.View, want *tracking.Restart, unready map[string]bool) bool {
-	stopsReadyMember := slices.ContainsFunc(want.Pending, func(id string) bool { return !unready[id] })
-	return stopsReadyMember && !v.Fleet && !slices.Contains(want.Overrides, precheck.ServerReady)
-}
-
-// safestRestartOrder returns want.Pending, reordered so that a repeated attempt with a bad setting or package harms no
-// further member. Members that are unready or failing their requests go first. If want starts the installed files, the
-// members in upToDate, which already run theirs, come next.
-func safestRestartOrder(want *tracking.Restart, unready, failing, upToDate map[string]bool) []string {
-	var first, second []string
-	for _, id := range want.Pending {
-		if unready[id] || failing[id] {
-			first = append(first, id)
-		} else if want.Installed && upToDate[id] {
-			second = append(second, id)
-		}
-	}
-	return decide.Union(decide.Union(first, second), want.Pending)
-}
-
 // checkSelfNamingHolders returns a refusal if this member rules out the rolling restart. The refusal also names the
 // members that have the same installed file.
 func (r *Restarter) checkSelfNamingHolders(ctx context.Context, v *decide.View, want *tracking.Restart) error {
@@ -123,11 +114,17 @@ func (r *Restarter) checkSelfNamingHolders(ctx context.Context, v *decide.View, 
 	return err
 }
 
-// checkOthersReady returns a refusal if a member that want leaves out is unready.
-func checkOthersReady(v *decide.View, want *tracking.Restart, unready map[string]bool) error {
+// checkOthersReady returns a refusal if want stops a ready member of a cluster, and leaves out an unready one. The gates
+// that permit each restart there may not know of readiness.
+func checkOthersReady(v *decide.View, want *tracking.Restart, unready func(id string) bool) error {
+	stopsReadyMember := slices.ContainsFunc(want.Pending, func(id string) bool { return !unready(id) })
+	if !stopsReadyMember || v.Fleet || slices.Contains(want.Overrides, precheck.ServerReady) {
+		return nil
+	}
+
 	for _, member := range v.Members {
 		id := string(member.ID)
-		if unready[id] && !situation.RestartsMember(want.Named, id) {
+		if unready(id) && !situation.RestartsMember(want.Named, id) {
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: id,
 				Message: id + " is not ready or has only just recovered, " +
 					"and the restart would take another member out of service",

@@ -90,14 +90,12 @@ func (r *Restarter) beginDrain(ctx context.Context, v decide.View, want tracking
 // withdrawDrain ends the drain of member, unless there is none or its absence is reserved.
 func (r *Restarter) withdrawDrain(ctx context.Context, member string) error {
 	defer r.c.Record.Wake()
-	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*runstate.Run, error) {
+	return r.write(ctx, func(v *decide.View) *runstate.Run {
 		if !v.Drains(member) || v.Holder() != "" {
-			return nil, nil
+			return nil
 		}
-
-		v.Now = time.Now().UTC()
 		s := v.WithdrawDrain("its caller has stopped waiting")
-		return &s.Run, nil
+		return &s.Run
 	})
 }
 
@@ -146,20 +144,27 @@ type outOfRotation struct {
 // Drained reports whether this member must fail its health route because of a drain.
 func (r *Restarter) Drained() bool { return r.drained.Load() != nil }
 
-// leaveRotation takes this member out of service for a drain, in two calls. The first makes the health route fail. The
+// askToBeStopped takes this member out of service for a drain, in two calls. The first makes the health route fail. The
 // second, once load balancers have noticed, records that the member is drained. In between, the loop asks the Busy hook
 // again, since new work may begin until then.
-//
-// The listeners are not paused. No process will inherit them, so the clients in their queues would be lost.
-func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
+func (r *Restarter) askToBeStopped(ctx context.Context, v *decide.View) error {
 	// An operator who has overruled the wait accepts that the reboot cuts all requests.
 	if !skipsBusy(v.Run.Restart) && !r.drain(ctx, departure.Reboot) {
 		return nil
 	}
-	if r.Drained() {
-		return r.recordDrained(ctx, v)
+	if !r.Drained() {
+		r.leaveRotation(ctx)
+		return nil
 	}
 
+	r.noteCutJobs(ctx, r.overruled)
+	r.overruled = ""
+	return r.requestPermission(ctx, v, 0)
+}
+
+// leaveRotation makes the health route fail. The listeners are not paused: no process will inherit them, so the clients
+// in their queues would be lost.
+func (r *Restarter) leaveRotation(ctx context.Context) {
 	undoExcuse := r.excuseNextStartIfReady()
 
 	noticedAt, endWarning := lameduck.Warn(ctx)
@@ -167,22 +172,7 @@ func (r *Restarter) leaveRotation(ctx context.Context, v decide.View) error {
 		endWarning()
 		undoExcuse()
 	}})
-	r.c.Log.Info("drain.member", "restart", r.id, "member", v.Self)
-	return nil
-}
-
-// recordDrained records that this member is out of rotation, by asking for permission to restart. It first reports any
-// work that has outlasted BusyTimeout.
-func (r *Restarter) recordDrained(ctx context.Context, v decide.View) error {
-	r.noteCutJobs(ctx, r.overruled)
-	r.overruled = ""
-
-	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(fresh decide.View) (*runstate.Run, error) {
-		// ReadRun supplies only the run.
-		fresh.Now = time.Now().UTC()
-		fresh.Local = v.Local
-		return fresh.AskRestart(r.id, "", 0, r.servedRoutes(v.Run.Restart)), nil
-	})
+	r.c.Log.Info("drain.member", "restart", r.id, "member", r.c.Self)
 }
 
 // NoteStop is called when this process begins to shut down. If it is drained and was asked to stop, NoteStop records
@@ -195,9 +185,7 @@ func (r *Restarter) NoteStop(ctx context.Context, last runstate.Run) {
 		return
 	}
 
-	err := r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*runstate.Run, error) {
-		return v.NoteRequestedStop(r.servedRoutes(last.Restart)), nil
-	})
+	err := r.write(ctx, func(v *decide.View) *runstate.Run { return v.NoteRequestedStop(r.servedRoutes(last.Restart)) })
 	if err != nil {
 		r.c.Log.Warn("cannot record the stop of this drained member", "error", err,
 			"do", "if it is still drained after its start, stop it again, or return it to service with cancel")

@@ -16,19 +16,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// superviseUnproven reports whether this is a new process that has not yet stayed ready long enough. If it has lost its
-// turn or run out of time, and its predecessor can take over, superviseUnproven shuts it down.
+// superviseUnproven shuts this new process down, beside which its predecessor stands by, if it has lost its turn or run
+// out of time. It reports whether the predecessor is still needed.
 func (r *Restarter) superviseUnproven(ctx context.Context, v *decide.View, currentTurn *tracking.Turn,
-	role turnRole) (unproven bool) {
-	if r.confirmed || r.c.BeforeStart {
-		return false
-	}
-	if !v.Local.Restart.Standby { // no predecessor could take over
-		return role == roleNewProcess
-	}
-
-	// The predecessor stands by. This process may go on while it has the turn, and time is left.
-	mayGoOn := role != roleNone && !v.GivesUpRestart() && time.Since(r.c.Started.At) < currentTurn.Confirm
+	hasTurn bool) (unproven bool) {
+	mayGoOn := hasTurn && !v.GivesUpRestart() && time.Since(r.c.Started.At) < currentTurn.Confirm
 	if mayGoOn {
 		return true
 	}

@@ -7,13 +7,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
@@ -54,12 +53,8 @@ type Restarter struct {
 	withdrawn     context.Context // done once this process exits in favour of its predecessor
 	markWithdrawn context.CancelFunc
 
-	stage      string // changes whenever the restart makes progress
-	stageSince time.Time
-	stagger    stagger
-	series     drainSeries
-
 	departure *departure.Departure
+	series    drainSeries
 	drained   atomic.Pointer[outOfRotation] // nil unless a drain has made the health route fail
 	attempt
 
@@ -99,23 +94,28 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	r.observeBusy(v, restart)
 
 	local := &v.Local.Restart
-	r.observeTimes(local, restart, activeTurn)
 	local.Standby = r.c.Old.StandsBy()
 	local.BeforeStart = r.c.BeforeStart
 	local.Machine = r.c.Started.MachineBoot
+	if drained := r.drained.Load(); drained != nil {
+		local.DrainedFor = drained.id
+		local.WarningLeft = max(0, time.Until(drained.noticedAt))
+	}
 
 	// A process that the turn has started reports what the restart has cut off, even if the restart has ended since.
-	if startedByTurn(v, activeTurn) {
-		r.noteCut(ctx, r.c.App.TakeCut())
+	isOwn := activeTurn.Member == v.Self
+	isNewProcess := isOwn && decide.Permitted(activeTurn) && activeTurn.OldBoot != v.Boot
+	if isNewProcess {
+		r.noteCut(ctx, decide.Cut{Text: r.c.App.TakeCut()})
 	}
 
 	// While this member has the turn, this process is either the new one, or the old one that is to be replaced.
 	restartCtx := cutoff.Restart(ctx, restart.ID)
-	role := r.roleInTurn(v, restart, activeTurn)
+	hasTurn := isOwn && restart.InProgress() && !r.c.BeforeStart
 	switch {
-	case role == roleNewProcess:
+	case hasTurn && isNewProcess:
 		r.observeNewProcess(restartCtx, v, restart)
-	case role == roleOldProcess && activeTurn.State == tracking.Granted && r.failure == nil:
+	case hasTurn && activeTurn.State == tracking.Granted && r.failure == nil:
 		// The old process checks itself only until it requests the permission to restart, or has failed.
 		r.observeOldProcess(restartCtx, v, restart)
 	}
@@ -128,55 +128,14 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	local.RequestAge = lease.Age()
 	local.Failure = r.failure
 	local.Confirmed = r.confirmed
-	return r.superviseUnproven(restartCtx, v, activeTurn, role)
-}
 
-// A turnRole is the part that this process plays in the current turn of a rolling restart.
-type turnRole int
-
-const (
-	roleNone       turnRole = iota // another member has the turn, no member has, or the application has not started
-	roleOldProcess                 // the process that the turn is to restart
-	roleNewProcess                 // the process that the turn has started
-)
-
-// roleInTurn returns the part that this process plays in currentTurn, the turn of the restart current.
-func (r *Restarter) roleInTurn(v *decide.View, current *tracking.Restart, currentTurn *tracking.Turn) turnRole {
-	hasTurn := currentTurn.Member == v.Self && current.InProgress() && !r.c.BeforeStart
-	switch {
-	case !hasTurn:
-		return roleNone
-	case startedByTurn(v, currentTurn):
-		return roleNewProcess
+	if r.confirmed || r.c.BeforeStart {
+		return false
 	}
-	return roleOldProcess
-}
-
-// startedByTurn reports whether currentTurn has permitted an earlier process of this member to restart.
-func startedByTurn(v *decide.View, currentTurn *tracking.Turn) bool {
-	return currentTurn.Member == v.Self && decide.Permitted(currentTurn) && currentTurn.OldBoot != v.Boot
-}
-
-// observeTimes adds to local how long the restart has been in its current stage, and what is left of the stagger and of
-// a drain's warning to load balancers.
-func (r *Restarter) observeTimes(local *decide.LocalRestart, current *tracking.Restart, currentTurn *tracking.Turn) {
-	local.StaggerLeft = r.stagger.left(current)
-
-	busy := currentTurn.Waiting != nil && currentTurn.Waiting.Reason == reasons.MemberBusy
-	stage := fmt.Sprint(current.ID, current.Done, decide.Permitted(currentTurn), busy)
-	if current.Drain { // each of its states has a limit of its own
-		stage += string(currentTurn.State)
+	if !local.Standby { // no predecessor could take over
+		return hasTurn && isNewProcess
 	}
-	if stage != r.stage || local.StaggerLeft > 0 { // the stagger does not count against a time limit
-		r.stage = stage
-		r.stageSince = time.Now()
-	}
-	local.Elapsed = time.Since(r.stageSince)
-
-	if drained := r.drained.Load(); drained != nil {
-		local.DrainedFor = drained.id
-		local.WarningLeft = max(0, time.Until(drained.noticedAt))
-	}
+	return r.superviseUnproven(restartCtx, v, activeTurn, hasTurn)
 }
 
 // observeOldProcess checks this process, which has just got its turn, and adds to v what delays its restart.
@@ -195,10 +154,15 @@ func (r *Restarter) observeOldProcess(ctx context.Context, v *decide.View, curre
 	}
 }
 
-// Interrupt is called when the record cannot be read. It restarts the time limits, since no member could make progress.
-func (r *Restarter) Interrupt() {
-	r.stage = ""
-	r.soak = turn.Soak{}
+// Interrupt is called when the record cannot be read. MinHealthy then begins again.
+func (r *Restarter) Interrupt() { r.soak = turn.Soak{} }
+
+// write stores the run that edit derives from the current one, unless that is nil. Its view has only the run and time.
+func (r *Restarter) write(ctx context.Context, edit func(*decide.View) *runstate.Run) error {
+	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*runstate.Run, error) {
+		v.Now = time.Now().UTC()
+		return edit(&v), nil
+	})
 }
 
 // check verifies that this member can be restarted, and sets r.failure if not. It does nothing if the last check is

@@ -30,7 +30,7 @@ import (
 func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error {
 	switch s.Do {
 	case decide.ActRestartAsk:
-		return r.ask(cutoff.Restart(ctx, r.id), *v)
+		return r.ask(cutoff.Restart(ctx, r.id), v)
 	case decide.ActRestart:
 		return r.restart(cutoff.Restart(ctx, r.id), v)
 	case decide.ActRestartUndrain:
@@ -99,9 +99,10 @@ func (r *Restarter) Undrain() { r.departure.Undo() }
 
 // ask checks and drains this member, and requests the permission to restart. A failure that ends the restart is stored
 // in r.failure.
-func (r *Restarter) ask(ctx context.Context, v decide.View) error {
+func (r *Restarter) ask(ctx context.Context, v *decide.View) error {
 	if v.Holder() != "" { // the reservation stands, whatever a check would find
-		return r.leaveRotation(ctx, v)
+		r.leaveRotation(ctx)
+		return nil
 	}
 
 	r.check(ctx, v.Run.Restart)
@@ -115,32 +116,30 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 	}
 
 	r.wasReady = !r.c.Health.Failing(ctx)
-	if v.Run.Restart.Drain { // the operator has requested only a drain, and stops the server later
-		return r.leaveRotation(ctx, v)
+	if v.Run.Restart.Drain {
+		return r.askToBeStopped(ctx, v)
 	}
 	if !r.drain(ctx, departure.Restart) {
 		return nil
 	}
-	return r.requestPermission(ctx, &v)
-}
 
-// requestPermission takes a lease for this drained member, and writes its request to restart to the record.
-func (r *Restarter) requestPermission(ctx context.Context, v *decide.View) error {
 	confirmLimit := r.c.Turn.ConfirmTimeout()
 	if r.c.App.StopsFirst() || r.c.App.DefersFirst() {
 		confirmLimit += r.c.App.StopTimeout
 	}
 
 	leaseTime := v.Run.Restart.Rules.RestartLease
-	lease := departure.NewLease(leaseTime)
-	r.departure.Hold(lease)
-
+	r.departure.Hold(departure.NewLease(leaseTime))
 	ctx, cancel := wait.Within(ctx, leaseTime) // clients are waiting
 	defer cancel()
-	return r.c.Record.Update(ctx, r.c.Record.ReadRun, func(now decide.View) (*runstate.Run, error) {
-		now.Now = time.Now().UTC()
-		now.Local = v.Local
-		return now.AskRestart(r.id, lease.Nonce, confirmLimit, r.servedRoutes(v.Run.Restart)), nil
+	return r.requestPermission(ctx, v, confirmLimit)
+}
+
+// requestPermission writes this member's request to stop to the record. See decide.View.AskRestart for limit.
+func (r *Restarter) requestPermission(ctx context.Context, v *decide.View, limit time.Duration) error {
+	return r.write(ctx, func(fresh *decide.View) *runstate.Run {
+		fresh.Local = v.Local
+		return fresh.AskRestart(r.id, r.departure.Lease().Nonce, limit, r.servedRoutes(v.Run.Restart))
 	})
 }
 
@@ -160,7 +159,7 @@ func (r *Restarter) drain(ctx context.Context, kind departure.Kind) (ok bool) {
 		}
 	}()
 	cut, err := r.departure.Drain(untilEnded, kind)
-	r.noteCut(ctx, cut)
+	r.noteCut(ctx, decide.Cut{Text: cut})
 
 	if err != nil && untilEnded.Err() == nil && !errors.Is(err, socketcontrol.ErrWaitFirst) {
 		r.failure = r.waiting(reasons.DrainFailed, "keeps running, because it "+err.Error(),
@@ -174,9 +173,7 @@ func (r *Restarter) stop(ctx context.Context) {
 	r.c.Life.Expect(r.c.App.StopTimeout)
 	nonce := r.departure.Lease().Nonce
 	cut, _ := r.departure.Stop(ctx, departure.Restart, func(ctx context.Context, w *tracking.Waiting) {
-		_ = r.c.Record.Update(ctx, r.c.Record.ReadRun, func(v decide.View) (*runstate.Run, error) {
-			return v.NoteRestartStop(nonce, w), nil
-		})
+		_ = r.write(ctx, func(v *decide.View) *runstate.Run { return v.NoteRestartStop(nonce, w) })
 	})
 	r.noteCutJobs(ctx, cut)
 }
@@ -321,24 +318,21 @@ func (r *Restarter) withdraw(ctx context.Context) {
 	}
 	r.markWithdrawn()
 	cut := r.c.App.DrainForExit(ctx, decide.CancelGrace) // a rollback may be waiting
-	r.noteCut(ctx, cut)
+	r.noteCut(ctx, decide.Cut{Text: cut})
 	r.c.Log.Warn("this process has not stayed ready; exiting, so that the old one takes over")
 	_ = self.Signal(syscall.SIGTERM) // on error, the predecessor stops this process
 }
 
-// noteCut logs text, which describes requests or jobs that the restart has aborted, and adds it to the record, unless
-// it is empty. A write error is ignored, because the application's Stop hook may have closed the record.
-func (r *Restarter) noteCut(ctx context.Context, text string) {
-	if text != "" {
-		r.c.Log.Warn(decide.LineCut, "restart", r.id, "member", r.c.Self, "text", text)
-		_ = r.c.Record.NoteRestartCut(ctx, r.id, decide.Cut{Text: text})
+// noteCut logs the requests or jobs that the restart has aborted, and adds them to the record, unless cut has no text. A
+// write error is ignored, because the application's Stop hook may have closed the record.
+func (r *Restarter) noteCut(ctx context.Context, cut decide.Cut) {
+	if cut.Text != "" {
+		r.c.Log.Warn(decide.LineCut, "restart", r.id, "member", r.c.Self, "text", cut.Text)
+		_ = r.c.Record.NoteRestartCut(ctx, r.id, cut)
 	}
 }
 
-// noteCutJobs is like noteCut, for the application's own work rather than its connections.
+// noteCutJobs is noteCut for the application's own work.
 func (r *Restarter) noteCutJobs(ctx context.Context, text string) {
-	if text != "" {
-		r.c.Log.Warn(decide.LineCut, "restart", r.id, "member", r.c.Self, "text", text)
-		_ = r.c.Record.NoteRestartCut(ctx, r.id, decide.Cut{Text: text, Jobs: true})
-	}
+	r.noteCut(ctx, decide.Cut{Text: text, Jobs: true})
 }

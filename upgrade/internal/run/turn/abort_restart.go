@@ -31,13 +31,7 @@ func (t *Turn) abortRestart(ctx context.Context, v *decide.View, progress restar
 		return nil
 	}
 
-	saveErr := t.editJournal(recordFailure)
-	if execErr := t.startStopped(ctx); execErr != nil {
-		err = errors.Join(err, saveErr, execErr)
-		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", err)}
-	}
-	<-ctx.Done() // something else, such as a supervisor, stops this process
-	return nil
+	return t.startStopped(ctx, errors.Join(err, t.editJournal(recordFailure)))
 }
 
 // undoInstall restores the running binary at its path after the restart has failed with cause. installed means that the
@@ -83,20 +77,25 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 	t.Log.Warn("restart permission expired while the application was stopping, the new binary is not installed",
 		"lease", t.c.RestartLease)
 	saveErr := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseClaimed })
+	return t.startStopped(ctx, saveErr)
+}
 
-	if execErr := t.startStopped(ctx); execErr != nil {
-		return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w",
-			errors.Join(execErr, saveErr))}
+// startStopped starts the installed binary in place of this process, whose application is stopped. If that fails, the
+// *FatalError includes earlier, which may be nil.
+func (t *Turn) startStopped(ctx context.Context, earlier error) error {
+	t.watchRestart(ctx)
+	t.Started.Journal.NoteCutJobs(t.runDeferredCallsFirst(ctx))
+	if err := t.exec(ctx); err != nil {
+		return cannotStartAgain(earlier, err)
 	}
 	<-ctx.Done() // something else, such as a supervisor, stops this process
 	return nil
 }
 
-// startStopped starts the installed binary in place of this process, whose application is stopped.
-func (t *Turn) startStopped(ctx context.Context) error {
-	t.watchRestart(ctx)
-	t.Started.Journal.NoteCutJobs(t.runDeferredCallsFirst(ctx))
-	return t.exec(ctx)
+// cannotStartAgain returns the *FatalError of a server that has stopped its application.
+func cannotStartAgain(causes ...error) error {
+	cause := errors.Join(causes...)
+	return &FatalError{fmt.Errorf("the application was stopped, and no binary could be started: %w", cause)}
 }
 
 // markAborted returns the journal edit for an aborted restart, which makes the turn fail with why.

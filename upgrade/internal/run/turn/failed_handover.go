@@ -20,15 +20,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// announceWait sets an environment variable from which the next process learns that this one stands by during a
-// hand-over. end unsets it. The journal records the wait too, because unrelated processes also inherit the environment.
-func (t *Turn) announceWait() (end func()) {
+// execBesideStandby is like exec. In a hand-over, it also sets an environment variable from which the next process learns
+// that this one stands by. The journal records the wait too, because unrelated processes also inherit the environment.
+func (t *Turn) execBesideStandby(ctx context.Context) error {
+	if !t.c.App.Restart.Overlaps {
+		return t.exec(ctx)
+	}
+
 	parent := os.Getpid()
 	if next := t.c.App.Restart.NextParent; next != nil {
 		parent = next()
 	}
 	startup.Setenv(guard.WaitsEnv, strconv.Itoa(parent)+":"+t.Started.BootID)
-	return func() { startup.Unsetenv(guard.WaitsEnv) }
+	defer startup.Unsetenv(guard.WaitsEnv)
+	return t.exec(ctx)
 }
 
 // recoverFromHandOver handles a hand-over that has failed with cause, while this process was still serving. If this

@@ -330,13 +330,11 @@ func (t *Turn) renewStopWait(ctx context.Context, runID string, waiting *trackin
 // passes on the connection to the watchdog. In a hand-over, it also lets the new process know that this one stands by.
 func (t *Turn) startNext(ctx context.Context) error {
 	if t.c.App.Restart.Overlaps {
-		endWait := t.announceWait()
-		defer endWait()
 		ctx = t.markHang(ctx)
 	}
 
 	t.trace().Leave()
-	if err := t.exec(ctx); err != nil {
+	if err := t.execBesideStandby(ctx); err != nil {
 		return fmt.Errorf("restart (%s): %w", t.c.App.Restart.Name, err)
 	}
 	return nil

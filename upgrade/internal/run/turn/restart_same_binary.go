@@ -3,7 +3,6 @@ package turn
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
@@ -42,7 +41,11 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func(), noteCut func(
 		return nil
 	}
 
-	err := t.runRestartMethod(ctx, standby, noteCut)
+	t.Life.Idle()          // the control loop is not overdue, however long the restart takes
+	t.Started.ExpectExit() // the exit of this process is no crash
+	t.watchRestart(ctx)    // may start a watchdog
+	noteCut(t.runDeferredCallsFirst(ctx))
+	err := t.execBesideStandby(standby)
 
 	// The restart method has succeeded, or the server is shutting down anyway.
 	if err == nil || ctx.Err() != nil {
@@ -64,23 +67,5 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func(), noteCut func(
 		stop()
 	}
 	noteCut(runDeferredCalls(ctx, t.Started, t.c.App))
-	err = errors.Join(err, t.Started.StartOver())
-	return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w", err)}
-}
-
-// runRestartMethod announces that this process is about to restart with the binary at its path, and calls the restart
-// method. In a hand-over, canceling standby gives up waiting for the new process.
-func (t *Turn) runRestartMethod(ctx, standby context.Context, noteCut func(string)) error {
-	endWait := func() {}
-	if t.c.App.Restart.Overlaps {
-		endWait = t.announceWait()
-	}
-	t.Life.Idle()          // the control loop is not overdue, however long the restart takes
-	t.Started.ExpectExit() // the exit of this process is no crash
-	t.watchRestart(ctx)    // may start a watchdog
-	noteCut(t.runDeferredCallsFirst(ctx))
-
-	err := t.exec(standby)
-	endWait()
-	return err
+	return cannotStartAgain(err, t.Started.StartOver())
 }

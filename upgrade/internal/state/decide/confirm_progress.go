@@ -100,17 +100,14 @@ func (v *View) restartReliesOnVoters(step *Step) bool {
 	return grants || (!Permitted(before) && Permitted(after))
 }
 
-// ableWitnesses returns the members to ask before a step writes next as the run: those in accepted and, if the step
-// relies on voters, the voters without a turn. Only a healthy member with a recent library can answer.
-func (v *View) ableWitnesses(next *runstate.Run, accepted []string, reliesOnVoters bool) (members []cluster.Member) {
+// ableWitnesses returns the members to ask before a step writes next as the run: those in named and, if the step
+// relies on voters, the healthy voters without a turn. Only a member with a recent library can answer.
+func (v *View) ableWitnesses(next *runstate.Run, named []string, reliesOnVoters bool) (members []cluster.Member) {
 	for _, member := range v.Members {
 		id := string(member.ID)
-		if id == v.Self || !member.Healthy {
-			continue
-		}
-		reliedOn := reliesOnVoters && member.Voter && !HasTurn(next, id)
-		isWitness := reliedOn || slices.Contains(accepted, id)
-		if isWitness && !v.LibraryTooOld(id) {
+		reliedOn := reliesOnVoters && member.Voter && member.Healthy && !HasTurn(next, id)
+		isWitness := reliedOn || slices.Contains(named, id)
+		if isWitness && id != v.Self && !v.LibraryTooOld(id) {
 			members = append(members, member)
 		}
 	}

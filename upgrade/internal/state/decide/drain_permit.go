@@ -2,7 +2,6 @@ package decide
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -195,22 +194,15 @@ func (v *View) DrainWitnesses(member string) []cluster.Member {
 	if v.Fleet || !situation.OutOfRotation(v.Run.Restart, member) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
-		id := string(m.ID)
-		countsForQuorum := m.Voter && m.Healthy
-		isWitness := id == member || countsForQuorum
-		return id == v.Self || !isWitness
-	})
+	const reliesOnVoters = true
+	return v.ableWitnesses(&v.Run, []string{member}, reliesOnVoters)
 }
 
 // ReserveDrain returns the run in which the absence of member, whose drain is in progress, is reserved. It returns nil
 // if that was done before, and a refusal if the member may not stop now.
 func (v *View) ReserveDrain(member string) (*runstate.Run, error) {
-	if v.Run.Status == tracking.Working || v.Run.GoesBack() {
-		return nil, drainPending("", "run "+v.Run.ID+" is in progress")
-	}
-	if v.Run.Fleet.Halted != "" || v.Rewound {
-		return nil, drainPending("", "the fleet is halted, because its database has lost commits")
+	if v.restartIsOvertaken() || v.Run.GoesBack() {
+		return nil, drainPending("", "a run is in progress, or the fleet is halted")
 	}
 	if err := v.failedPredecessor(""); err != nil {
 		return nil, err
@@ -236,11 +228,7 @@ func (v *View) ReserveDrain(member string) (*runstate.Run, error) {
 		return nil, nil // an earlier request has made the reservation
 	}
 
-	return v.runWithReservedAbsence(), nil
-}
-
-// runWithReservedAbsence returns the run in which the drained member is permitted to stop, without a deadline.
-func (v *View) runWithReservedAbsence() *runstate.Run {
+	// The member is permitted to stop, without a deadline.
 	step := v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Confirm = noDeadline })
 	step.Run.Restart.Reserved = v.Now
 
@@ -248,7 +236,7 @@ func (v *View) runWithReservedAbsence() *runstate.Run {
 	reserved := *v
 	reserved.Run = step.Run
 	step.Run.Restart.Waiting = reserved.holderWait()
-	return &step.Run
+	return &step.Run, nil
 }
 
 // drainProgress returns the refusal that says what the drain of member waits for, while that member is in service.

@@ -123,7 +123,7 @@ func (v *View) awaitHolder() Step {
 		return v.restartWaits(v.holderWait())
 	}
 
-	step := v.endDrain(drainNotFailed, turn.Member+" has restarted, and is back in service", "")
+	step := v.closeRestart(notFailed, turn.Member+" has restarted, and is back in service", "")
 	finishTurn(step.Run.Restart)
 	return step
 }
@@ -159,7 +159,7 @@ func (v *View) holderWait() *tracking.Waiting {
 // WithdrawDrain returns the step that ends a drain without a reservation. Nothing has gone wrong and nothing may stop,
 // so the commands that wait for that drain continue.
 func (v *View) WithdrawDrain(why string) Step {
-	step := v.endDrain(drainNotFailed, "withdrawn, because "+why, "")
+	step := v.closeRestart(notFailed, "withdrawn, because "+why, "")
 	step.Run.Restart.Turn = nil
 	return step
 }
@@ -169,7 +169,7 @@ func (v *View) cancelDrain() Step {
 	result := "cancelled" + By(v.Run.Restart.CancelledBy)
 	holder := v.Holder()
 	if holder == "" {
-		step := v.endDrain(reasons.Cancelled, result+"; the member stays in service", "")
+		step := v.closeRestart(reasons.Cancelled, result+"; the member stays in service", "")
 		step.Run.Restart.Turn = nil
 		return step
 	}
@@ -180,25 +180,5 @@ func (v *View) cancelDrain() Step {
 	} else {
 		result += "; the absence of " + holder + " is no longer reserved"
 	}
-	return v.endDrain(reasons.Cancelled, result, "")
-}
-
-// drainNotFailed is the reason for endDrain if the drain has not failed.
-const drainNotFailed = ""
-
-// endDrain returns the step that ends the drain with the given result. reason is why it has failed, or drainNotFailed.
-func (v *View) endDrain(reason, result, remedy string) Step {
-	status := tracking.Failed
-	if reason == drainNotFailed {
-		status = tracking.Finished
-	}
-
-	return v.editRestart(func(drain *tracking.Restart) {
-		drain.Status = status
-		drain.Ended = v.Now
-		drain.Waiting = nil
-		drain.Reason = reason
-		drain.Result = result
-		drain.Do = remedy
-	})
+	return v.closeRestart(reasons.Cancelled, result, "")
 }

@@ -25,7 +25,7 @@ type Local struct {
 	LocalReplica  // its condition as a replica, outside fleets
 	LocalFleet    // its condition as a member of a fleet
 
-	// Restart is this member's state in a rolling restart. It is set only in the control loop.
+	// Restart is this member's state in a rolling restart. Only its timers are set outside the control loop.
 	Restart LocalRestart
 }
 

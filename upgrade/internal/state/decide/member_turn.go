@@ -93,7 +93,7 @@ func (v *View) claimedStep(turn tracking.Turn) Step {
 	case turn.OldBoot != v.Boot:
 		return v.RetryTurn(turn, "the process exited before the new binary was installed")
 	case v.Local.Committing:
-		return v.waitForCommitHook()
+		return v.recordOwnWaitOnce(v.commitWait())
 	case v.Local.NotReadyReason != "":
 		return v.waitUntilReady()
 	}

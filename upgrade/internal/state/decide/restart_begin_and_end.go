@@ -69,32 +69,22 @@ func (v *View) Restarting() error {
 		return nil
 	}
 
-	if held := situation.HeldMember(restart); held != "" {
-		return &api.Refusal{
-			Kind:    api.Conflict,
-			Reason:  reasons.RestartInProgress,
-			Member:  held,
-			Message: restart.Turn.Waiting.Message,
-			Remedy:  restart.Turn.Waiting.Do,
-		}
+	refusal := &api.Refusal{Kind: api.Conflict, Reason: reasons.RestartInProgress}
+	switch {
+	case situation.HeldMember(restart) != "":
+		refusal.Member = restart.Turn.Member
+		refusal.Message = restart.Turn.Waiting.Message
+		refusal.Remedy = restart.Turn.Waiting.Do
+	case restart.Drain:
+		refusal.Member = situation.DrainedMember(restart)
+		refusal.Message = fmt.Sprintf("a drain of %s%s is in progress", refusal.Member, By(restart.By))
+		refusal.Remedy = "wait until that member has restarted, or end the drain with cancel"
+	default:
+		refusal.Message = fmt.Sprintf("a rolling restart%s is in progress (%d of %d done)",
+			By(restart.By), restart.Done, restart.Total)
+		refusal.Remedy = "wait until it has ended, or cancel it"
 	}
-	if restart.Drain {
-		member := situation.DrainedMember(restart)
-		return &api.Refusal{
-			Kind:    api.Conflict,
-			Reason:  reasons.RestartInProgress,
-			Member:  member,
-			Message: fmt.Sprintf("a drain of %s%s is in progress", member, By(restart.By)),
-			Remedy:  "wait until that member has restarted, or end the drain with cancel",
-		}
-	}
-	return &api.Refusal{
-		Kind:   api.Conflict,
-		Reason: reasons.RestartInProgress,
-		Message: fmt.Sprintf("a rolling restart%s is in progress (%d of %d done)",
-			By(restart.By), restart.Done, restart.Total),
-		Remedy: "wait until it has ended, or cancel it",
-	}
+	return refusal
 }
 
 // BeginRestart returns the run with restart in progress, or a refusal if the record or the membership rule it out.
@@ -322,38 +312,50 @@ func Permitted(t *tracking.Turn) bool {
 
 // endRestart returns the step that ends the rolling restart and records its result. An empty reason means success.
 func (v *View) endRestart(reason, cause, remedy string) Step {
-	if v.Run.Restart.Drain {
-		return v.endDrain(reason, cause, remedy)
+	step := v.closeRestart(reason, cause, remedy)
+	restart := step.Run.Restart
+	if restart.Drain {
+		return step
+	}
+
+	total := humanize.Count(restart.Total, "member", "members")
+	restart.Result = fmt.Sprintf("restarted %d of %s", restart.Done-restart.Skipped, total)
+	if restart.Skipped > 0 {
+		restart.Result += fmt.Sprintf("; %d already ran the installed file", restart.Skipped)
+	}
+
+	if reason != notFailed {
+		v.explainFailedRestart(restart, cause)
+	} else if restart.Done < restart.Total {
+		restart.Result += "; the rest have left or were evicted, so restart any that return"
+	}
+	return step
+}
+
+// notFailed is the reason for closeRestart if the restart or drain has not failed.
+const notFailed = ""
+
+// closeRestart returns the step that ends the rolling restart or drain with the given result. reason is why it has
+// failed, or notFailed.
+func (v *View) closeRestart(reason, result, remedy string) Step {
+	status := tracking.Failed
+	if reason == notFailed {
+		status = tracking.Finished
 	}
 
 	return v.editRestart(func(restart *tracking.Restart) {
+		restart.Status = status
 		restart.Ended = v.Now
 		restart.Waiting = nil
 		restart.Reason = reason
+		restart.Result = result
 		restart.Do = remedy
-
-		total := humanize.Count(restart.Total, "member", "members")
-		restart.Result = fmt.Sprintf("restarted %d of %s", restart.Done-restart.Skipped, total)
-		if restart.Skipped > 0 {
-			restart.Result += fmt.Sprintf("; %d already ran the installed file", restart.Skipped)
-		}
-
-		if reason != "" {
-			v.markRestartFailed(restart, cause)
-			return
-		}
-		restart.Status = tracking.Finished
-		if restart.Done < restart.Total {
-			restart.Result += "; the rest have left or were evicted, so restart any that return"
-		}
 	})
 }
 
-// markRestartFailed completes the result of a restart that has ended early for restart.Reason. cause describes the
+// explainFailedRestart completes the result of a restart that has ended early for restart.Reason. cause describes the
 // failure, and may be "".
-func (v *View) markRestartFailed(restart *tracking.Restart, cause string) {
-	restart.Status = tracking.Failed
-
+func (v *View) explainFailedRestart(restart *tracking.Restart, cause string) {
 	if v.mayBlamePackage(restart) {
 		turn := restart.Turn
 		irreversible := restart.NoWayBack == turn.Digest

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -31,11 +32,8 @@ func (v *View) coordinateRestart() Step {
 	}
 
 	restart := v.Run.Restart
-	if restart.Drain {
-		drained := situation.DrainedMember(restart)
-		if !v.anyMember(func(id string) bool { return id == drained }) {
-			return v.WithdrawDrain("the member has left")
-		}
+	if _, isMember := v.MemberOf(situation.DrainedMember(restart)); restart.Drain && !isMember {
+		return v.WithdrawDrain("the member has left")
 	}
 
 	if restart.Turn == nil {
@@ -267,10 +265,17 @@ func (v *View) restartWaits(w *tracking.Waiting) Step {
 	if sameWait(v.Run.Restart.Waiting, w) {
 		return Step{}
 	}
-	if w != nil && w.Since.IsZero() {
-		w.Since = v.Now
+	return v.editRestart(func(r *tracking.Restart) { r.Waiting = v.dated(w) })
+}
+
+// dated returns a copy of w that begins now, unless it has a start. It returns nil for nil.
+func (v *View) dated(w *tracking.Waiting) *tracking.Waiting {
+	if w == nil {
+		return nil
 	}
-	return v.editRestart(func(r *tracking.Restart) { r.Waiting = w })
+	copied := *w
+	copied.Since = cmp.Or(w.Since, v.Now)
+	return &copied
 }
 
 // turnWait returns what turn waits for, as the leader sees it; nil if it is making progress.

@@ -218,14 +218,8 @@ func (v *View) reportWait(wait *tracking.Waiting) Step {
 		return Step{}
 	}
 
-	var dated *tracking.Waiting
-	if wait != nil {
-		copied := *wait
-		copied.Since = v.Now
-		dated = &copied
-	}
 	return v.editRestart(func(r *tracking.Restart) {
-		r.Turn.Waiting = dated
+		r.Turn.Waiting = v.dated(wait)
 		r.Turn.Budget = v.Local.Restart.BusyLimit
 	})
 }

@@ -25,6 +25,7 @@ type Timers struct {
 	absent      stopwatches // AbsentFor
 	waits       stopwatches // WaitedFor
 	led         stopwatches // CoordinatedFor, under the key ""
+	restart     stopwatches // LocalRestart.Elapsed and StaggerLeft
 
 	fewest   int    // lowest number of unchecked members so far, in a run that fetches by wave
 	fewestOf string // ID of that run
@@ -48,6 +49,9 @@ func (t *Timers) Observe(now time.Time, v *View) {
 	t.observeTurns(now, v)
 	t.observeWaits(now, v)
 	t.observeAbsent(now, v)
+	if v.Run.Restart.InProgress() {
+		t.observeRestart(now, v)
+	}
 
 	v.Local.LocalTimers = LocalTimers{
 		Spent:          t.spent.read(now),
@@ -66,11 +70,32 @@ func (t *Timers) skipOutage(outage time.Duration, v *View) {
 	t.spent.skip(outage)
 	t.waits.skip(outage)
 	t.led.skip(outage)
+	t.restart.skip(outage)
 	if v.Fleet { // a fleet skips members based on these timers
 		t.inState.skip(outage)
 		t.absent.skip(outage)
 	}
 	clear(t.healthy) // health was not observed meanwhile
+}
+
+// observeRestart times the current stage of a rolling restart or drain, and the stagger between two members. A new leader
+// continues that wait, and one that has only just started waits in full.
+func (t *Timers) observeRestart(now time.Time, v *View) {
+	restart := v.Run.Restart
+	local := &v.Local.Restart
+
+	restarted := restart.Done - restart.Skipped
+	sinceLastMember := t.restart.track(now, "stagger", fmt.Sprint(restart.ID, restarted))
+	if restarted > 0 && restart.Turn == nil {
+		local.StaggerLeft = max(0, restart.Stagger-sinceLastMember)
+	}
+
+	// The stagger does not count against a time limit, and each state of a drain has a limit of its own.
+	stage := fmt.Sprint(restart.ID, restart.Done, Permitted(restart.Turn), v.restartWaitsForBusy(), local.StaggerLeft)
+	if restart.Drain && restart.Turn != nil {
+		stage += string(restart.Turn.State)
+	}
+	local.Elapsed = t.restart.track(now, "stage", stage)
 }
 
 // observeAbsent times the missed heartbeats of fleet members that are catching up or restarting.
@@ -193,15 +218,16 @@ type stopwatch struct {
 	since time.Time
 }
 
-// track restarts the stopwatch of id if its value has changed.
-func (s *stopwatches) track(now time.Time, id, value string) {
-	if (*s)[id].value == value {
-		return
+// track restarts the stopwatch of id if its value has changed, and returns its elapsed time.
+func (s *stopwatches) track(now time.Time, id, value string) time.Duration {
+	if current := (*s)[id]; current.value == value {
+		return now.Sub(current.since)
 	}
 	if *s == nil {
 		*s = stopwatches{}
 	}
 	(*s)[id] = stopwatch{value: value, since: now}
+	return 0
 }
 
 // skip subtracts d from the elapsed time of every stopwatch. This keeps an outage of the record from counting toward

@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"time"
-
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -18,12 +16,4 @@ func (v *View) commitWait() *tracking.Waiting {
 		Message: v.Self + " waits until its Committed hook returns",
 		Do:      "nothing; if the hook hangs, restart that server through its supervisor, which interrupts it",
 	}
-}
-
-// waitForCommitHook makes the local member's turn wait, up to its timeout, until its Committed hook has returned.
-func (v *View) waitForCommitHook() Step {
-	if w := v.waitOf(v.Self); w != nil && w.Reason == reasons.Committing {
-		return Step{Wait: time.Second}
-	}
-	return v.recordWait(v.commitWait())
 }

@@ -2,7 +2,6 @@ package decide
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -11,12 +10,7 @@ import (
 // waitUntilReady makes the local member's turn wait, up to its timeout, until the application is ready. The checks at
 // the start of the run may be long past, and an existing fault would be mistaken for a fault of the release.
 func (v *View) waitUntilReady() Step {
-	// Record the wait only once, because the error text may change with every attempt.
-	if w := v.waitOf(v.Self); w != nil && w.Reason == reasons.ServerNotReady {
-		return Step{Wait: time.Second}
-	}
-
-	return v.recordWait(&tracking.Waiting{
+	return v.recordOwnWaitOnce(&tracking.Waiting{
 		Reason:  reasons.ServerNotReady,
 		Member:  v.Self,
 		Message: fmt.Sprintf("%s is not upgraded while it is not ready: %s", v.Self, v.Local.NotReadyReason),

@@ -50,6 +50,15 @@ func (v *View) recordWait(wait *tracking.Waiting) Step {
 	return writeRun(run)
 }
 
+// recordOwnWaitOnce is like recordWait for the local member's turn, but ignores a new message for the same reason. The
+// text of a hook may change with every call.
+func (v *View) recordOwnWaitOnce(wait *tracking.Waiting) Step {
+	if sameWait(v.waitOf(v.Self), wait) {
+		return Step{Wait: time.Second}
+	}
+	return v.recordWait(wait)
+}
+
 // storeWaitOfTurn stores in run why one of its turns is waiting. A lone turn uses Run.Waiting. Several turns each store
 // their own reason, or they would overwrite each other forever, and a member could miss that its restart was refused.
 func storeWaitOfTurn(run *runstate.Run, turn *tracking.Turn, wait *tracking.Waiting) {
