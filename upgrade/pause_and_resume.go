@@ -70,6 +70,7 @@ func pausedLine(run *runstate.Run, operator string) string {
 //     a new alarm.
 //   - If the run is not paused but waits for a busy member, [Config.Busy] and long requests are ignored for the rest
 //     of the run. The same holds for a rolling restart.
+//   - If a rolling restart or drain holds a member that only fails its requests, that member is accepted.
 //   - If a fleet is halted because its database has lost commits, the halt ends. A pause then stays in effect.
 //   - If no run is in progress, the alarms of all releases end. A bake time that has raised one ends too. The
 //     observation continues, so another crash or finding raises a new alarm. A damaged replica needs a repair instead.

@@ -32,9 +32,9 @@ import (
 // If there is a target, a rolling restart is cancelled before the members are checked. Rollback waits up to 40 seconds
 // for a member that is restarting.
 //
-// A member that has been granted an [Orchestrator.Drain] counts as down, and is left out. If the others cannot roll
-// back without it, the refusal is Drained. You then have a minute after that member's return to repeat the rollback,
-// before another drain may begin.
+// A member that has been granted an [Orchestrator.Drain] counts as down, and is left out until it returns. If the
+// others cannot roll back without it, the refusal is Drained. You then have a minute after that member's return to
+// repeat the rollback, before another drain may begin.
 //
 // # Refusals
 //

@@ -13,8 +13,10 @@ import (
 // With opt.Installed, the members start the binary that a package has put at their path instead.
 //
 // Each member waits for [Config.Busy], and then calls Startable, Drain, Stop and its restart method. It is done when
-// the new process has been ready for MinHealthy. The first member that fails ends the restart. With a hand-over, its
-// old process takes over again; with any other method, it stays as the failed start left it.
+// the new process has been ready for MinHealthy, unless that only fails on a route that the old one served. The member
+// is then held, until a fix, a rollback, its own restart or [Orchestrator.Resume]. The first member that fails ends the
+// restart. With a hand-over, its old process takes over again; with any other method, it stays as the failed start left
+// it.
 //
 // A restart does not change the last run, the history or the rollback target. While it is in progress,
 // Stage, Start and Retry are refused (RestartInProgress), automatic updates wait, and Rollback cancels it.
@@ -38,12 +40,13 @@ func (o *Orchestrator) Restart(ctx context.Context, opt api.RestartOptions) (str
 // can spare that one, it is drained, and the record reserves its absence. Until then it returns a [*Refusal] with the
 // reason DrainPending, which says what it waits for: call Drain again, about once a second. Any other refusal is final.
 //
-// A drained member has waited for [Config.Busy], fails [Orchestrator.Healthy], and does not lead. It keeps serving until
-// it is stopped, and neither its Drain nor its Stop hook is called.
+// A drained member has waited for [Config.Busy], fails [Orchestrator.Healthy], and does not lead. It keeps serving
+// until it is stopped, and neither its Drain nor its Stop hook is called.
 //
 // Only a call of Drain makes the reservation. If the caller stops asking, the member returns to service after 30
-// seconds, or at once with opt.Withdraw. The reservation ends when a new process of the member has been ready for
-// MinHealthy, or with [Orchestrator.Unstage], and never by time. Status.RollingRestart shows it. Meanwhile other drains
+// seconds, or at once with opt.Withdraw. The reservation ends when the member was asked to stop or its machine has
+// booted, and the new process is done as in [Orchestrator.Restart]; or with [Orchestrator.Unstage]. Neither time nor a
+// crash ends it. Status.RollingRestart shows it. Meanwhile other drains
 // wait, upgrades and restarts are refused, and [Orchestrator.Rollback] counts the member as down.
 //
 // The final refusals include:

@@ -25,7 +25,8 @@ func (t *tree) resume() *cobra.Command {
 	cmd := leaf("resume", "Resume a paused upgrade",
 		`Resume a paused upgrade, or a fleet that halted because its database lost
 commits. If an upgrade or restart waits for a busy member or a long request,
-stop waiting for those. The alarm of a release is overruled, also after the
+stop waiting for those. A member that only fails its requests after a restart
+or drain is accepted. The alarm of a release is overruled, also after the
 upgrade. That accepts only the findings that "status" shows; another one raises
 a new alarm. Otherwise the command has no effect.`)
 	cmd.RunE = t.verb(jsonLines, runResume)

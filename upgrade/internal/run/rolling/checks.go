@@ -114,8 +114,8 @@ func (r *Restarter) checkSelfNamingHolders(ctx context.Context, v *decide.View, 
 	return err
 }
 
-// checkOthersReady returns a refusal if want stops a ready member of a cluster, and leaves out an unready one. The gates
-// that permit each restart there may not know of readiness.
+// checkOthersReady returns a refusal if want stops a ready member of a cluster, and leaves out an unready one. The
+// gates that permit each restart there may not know of readiness.
 func checkOthersReady(v *decide.View, want *tracking.Restart, unready func(id string) bool) error {
 	stopsReadyMember := slices.ContainsFunc(want.Pending, func(id string) bool { return !unready(id) })
 	if !stopsReadyMember || v.Fleet || slices.Contains(want.Overrides, precheck.ServerReady) {
@@ -134,8 +134,8 @@ func checkOthersReady(v *decide.View, want *tracking.Restart, unready func(id st
 	return nil
 }
 
-// mayKeepExiting reports whether the last restart has failed at the start of member, whose process is still too young to
-// show a recovery. In a crash loop, a member is ready much of the time. uptime is 0 if unknown.
+// mayKeepExiting reports whether the last restart has failed at the start of member, whose process is still too young
+// to show a recovery. In a crash loop, a member is ready much of the time. uptime is 0 if unknown.
 func mayKeepExiting(v *decide.View, member string, uptime time.Duration) bool {
 	last := v.Run.Restart
 	if last == nil || last.Status != tracking.Failed {

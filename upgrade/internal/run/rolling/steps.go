@@ -323,8 +323,8 @@ func (r *Restarter) withdraw(ctx context.Context) {
 	_ = self.Signal(syscall.SIGTERM) // on error, the predecessor stops this process
 }
 
-// noteCut logs the requests or jobs that the restart has aborted, and adds them to the record, unless cut has no text. A
-// write error is ignored, because the application's Stop hook may have closed the record.
+// noteCut logs the requests or jobs that the restart has aborted, and adds them to the record, unless cut has no text.
+// A write error is ignored, because the application's Stop hook may have closed the record.
 func (r *Restarter) noteCut(ctx context.Context, cut decide.Cut) {
 	if cut.Text != "" {
 		r.c.Log.Warn(decide.LineCut, "restart", r.id, "member", r.c.Self, "text", cut.Text)

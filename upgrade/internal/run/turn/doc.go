@@ -14,6 +14,7 @@
 //	          cut_work.go                 the time limits of these steps in a rollback, and reporting aborted work
 //	          failed_handover.go          resuming after a failed hand-over
 //	          restart_same_binary.go      restarting without an installation, for package rolling
+//	          health_gate.go              the health of a new process, also for package rolling
 //	          report.go                   writing this member's report
 //	          collect_failed_output.go    collecting the output of a failed binary
 //	          cleanup.go                  cleaning up after a turn

@@ -20,8 +20,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// execBesideStandby is like exec. In a hand-over, it also sets an environment variable from which the next process learns
-// that this one stands by. The journal records the wait too, because unrelated processes also inherit the environment.
+// execBesideStandby is like exec. In a hand-over, it also sets an environment variable from which the next process
+// learns that this one stands by. The journal records the wait too, because unrelated processes also inherit the
+// environment.
 func (t *Turn) execBesideStandby(ctx context.Context) error {
 	if !t.c.App.Restart.Overlaps {
 		return t.exec(ctx)

@@ -40,7 +40,8 @@ func (p *Parts) CheckServing(ctx context.Context, criteria HealthCriteria) (reas
 // A Soak measures for how long a new process has been healthy without a break.
 type Soak struct{ since time.Time }
 
-// Note takes the result of a health check into account, and reports whether the process has been healthy for minHealthy.
+// Note takes the result of a health check into account, and reports whether the process has been healthy for
+// minHealthy.
 func (s *Soak) Note(healthy bool, minHealthy time.Duration) bool {
 	if !healthy {
 		s.since = time.Time{}

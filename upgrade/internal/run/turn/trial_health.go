@@ -217,8 +217,9 @@ func (t *Trial) turnRequiresReadiness(v *decide.View) bool {
 	return wasReady || !health.Waives(v.Run)
 }
 
-// observeSoaking adds to rejoin whether the binary, which is healthy in its turn own, is "soaking": it must stay healthy
-// for longer, or be analyzed further, before it is accepted. soaked means that it has been healthy for MinHealthy.
+// observeSoaking adds to rejoin whether the binary, which is healthy in its turn own, is "soaking": it must stay
+// healthy for longer, or be analyzed further, before it is accepted. soaked means that it has been healthy for
+// MinHealthy.
 func (t *Trial) observeSoaking(ctx context.Context, v *decide.View, own *tracking.Turn, rejoin *runstate.Rejoin,
 	soaked bool) {
 	// A wait for the analysis is reported to last at least as long as MinHealthy.

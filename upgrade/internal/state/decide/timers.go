@@ -78,8 +78,8 @@ func (t *Timers) skipOutage(outage time.Duration, v *View) {
 	clear(t.healthy) // health was not observed meanwhile
 }
 
-// observeRestart times the current stage of a rolling restart or drain, and the stagger between two members. A new leader
-// continues that wait, and one that has only just started waits in full.
+// observeRestart times the current stage of a rolling restart or drain, and the stagger between two members. A new
+// leader continues that wait, and one that has only just started waits in full.
 func (t *Timers) observeRestart(now time.Time, v *View) {
 	restart := v.Run.Restart
 	local := &v.Local.Restart
