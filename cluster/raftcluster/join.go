@@ -82,6 +82,10 @@ func Join(c JoinConfig) (*Node, error) {
 		return nil, err
 	}
 
+	if sharedPort, ok := c.Members.(members); ok {
+		sharedPort.s.stopWith(c.Raft)
+	}
+
 	peers := newPeers(c)
 	progress := progress{raft: c.Raft, fsm: fsm, logs: c.Logs}
 

@@ -2,6 +2,7 @@ package raftcluster
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net"
 	"sync"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leaderlast/leaderlast/cluster/raftcluster/internal/slowlink"
 )
 
 // greeting begins every connection for requests between members. Raft's own connections begin with a small RPC type
@@ -25,13 +28,14 @@ const greeting = "LLp\x01"
 //   - Set MaxRPCsInFlight to 1. A leader that steps down, as one does in every upgrade, can block on raft's pipeline,
 //     and its Shutdown then never returns.
 //   - Set a timeout of two to three seconds instead of the usual ten. If the target of a leadership transfer freezes,
-//     raft accepts no entries for that long.
+//     raft accepts no entries for that long. toRaft extends the timeout of large calls, so slow links need no more.
 //   - Set raft.Config.PreVoteDisabled while any member runs raft 1.6 or older, or can roll back to it. Such members
 //     appear to reject pre-votes, so with one member down no leader would be elected.
 //   - With TLS, Dial must return a *tls.Conn, or a connection with the same ConnectionState method, and should not
 //     resume sessions. The check of expiring certificates reads them from new connections.
 func Share(l raft.StreamLayer) (toRaft, toMembers raft.StreamLayer) {
 	s := &shared{StreamLayer: l, calls: make(chan net.Conn), closed: make(chan struct{})}
+	s.stopping, s.stop = context.WithCancel(context.Background())
 	if t, plain := l.(tcp); plain {
 		s.exposure.openAt(t.Listener.Addr())
 	}
@@ -45,7 +49,29 @@ type shared struct {
 	once   sync.Once
 	closed chan struct{}
 
+	stopping context.Context // done once raft shuts down, which is before it closes the port
+	stop     context.CancelFunc
+
 	exposure exposure
+}
+
+// Dial connects raft to another member.
+func (s *shared) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := s.StreamLayer.Dial(addr, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return slowlink.Extend(s.stopping, conn, timeout), nil
+}
+
+// stopWith ends s.stopping when r begins to shut down.
+func (s *shared) stopWith(r *raft.Raft) {
+	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+		if state, ok := o.Data.(raft.RaftState); ok && state == raft.Shutdown {
+			s.stop()
+		}
+		return false
+	}))
 }
 
 // Accept returns the next connection on the port that raft shares with this library. Only its first Read decides which
@@ -59,6 +85,7 @@ func (s *shared) Accept() (net.Conn, error) {
 }
 
 func (s *shared) Close() error {
+	s.stop()
 	s.once.Do(func() { close(s.closed) })
 	return s.StreamLayer.Close()
 }
@@ -151,7 +178,7 @@ func (m members) Close() error   { return nil } // raft closes the port
 func (m members) Addr() net.Addr { return m.s.Addr() }
 
 func (m members) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return m.s.Dial(addr, timeout)
+	return m.s.StreamLayer.Dial(addr, timeout)
 }
 
 // A greeted is a connection that has to begin with the greeting.

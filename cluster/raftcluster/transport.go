@@ -46,8 +46,10 @@ type TransportConfig struct {
 	// URL is optional, and looks up the address at which remote operators reach a member. See [JoinConfig.URL].
 	URL func(ctx context.Context, s raft.Server) (string, error)
 
-	// Network holds raft's optional settings for the transport. MaxPool defaults to 3, and Timeout to two seconds. Its
-	// Logger also receives the messages of this package. Stream must be nil: for your own stream layer, use [Share]
+	// Network holds raft's optional settings for the transport. MaxPool defaults to 3, and Timeout to two seconds.
+	// Calls with many entries or a snapshot get more time, as long as they advance at about 200 kbit/s.
+	//
+	// Its Logger also receives the messages of this package. Stream must be nil: for your own stream layer, use [Share]
 	// and [Join]. MaxRPCsInFlight is always 1, because raft's pipeline can deadlock when the leader steps down.
 	Network raft.NetworkTransportConfig
 }

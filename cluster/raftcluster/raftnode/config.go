@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// transportTimeout limits one raft RPC. It is also how long writes may be refused after a leadership transfer to a
-	// frozen member.
+	// transportTimeout limits one raft RPC, unless package slowlink extends it. It is also how long writes may be
+	// refused after a leadership transfer to a frozen member.
 	transportTimeout = 2500 * time.Millisecond
 
 	// lockTimeout is how long the previous process may take to release the store.

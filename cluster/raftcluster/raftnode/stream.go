@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leaderlast/leaderlast/cluster/raftcluster/internal/slowlink"
 )
 
 // A queue is a net.Listener of connections that were accepted elsewhere.
@@ -139,5 +141,5 @@ func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
-	return c, nil
+	return slowlink.Extend(s.node.port.ctx, c, timeout), nil
 }

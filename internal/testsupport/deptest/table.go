@@ -52,10 +52,11 @@ var table = []row{
 	// The raft backend. Only these packages and the examples import raft.
 	{Package: "cluster/raftcluster",
 		Ours: []string{"cluster", "tracking", "internal/wait", "internal/replica", "internal/mtls",
-			"internal/backend"},
+			"internal/backend", "cluster/raftcluster/internal/slowlink"},
 		Others: []string{raft}},
+	{Package: "cluster/raftcluster/internal/slowlink", Others: []string{raft}},
 	{Package: "cluster/raftcluster/raftnode",
-		Ours:   []string{"cluster", "cluster/raftcluster", "internal/replica", "internal/mtls"},
+		Ours:   []string{"cluster", "cluster/raftcluster", "internal/replica", "internal/mtls", "cluster/raftcluster/internal/slowlink"},
 		Others: []string{raft, raftBolt, bbolt, hclog}},
 	{Package: "cluster/raftcluster/raftnode/democerts", Ours: []string{"cluster/raftcluster/raftnode", "internal/localca"},
 		Others: []string{raft}},
