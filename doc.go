@@ -126,7 +126,8 @@
 //	sched                         leaving processor time to the application; spare threads
 //	startup                       arguments, environment and directory of the next binary
 //	supervisor                    recognizing a supervisor, and whether it may still restart a server
-//	plaintext, certfile           reading files that people edit
+//	plaintext                     reading files that people edit
+//	certfile                      reading TLS files, and following their renewal
 //	secret                        recognizing secrets, so that no message repeats them
 //	version                       comparing versions, and deriving release counters from them
 //	backoff, procstat             exponential delays; /proc/PID/stat

@@ -114,12 +114,15 @@ groups:
     annotations:
       summary: >-
         {{ $labels.instance }} has been unable to read the shared upgrade state for {{ $value | humanizeDuration }}
-  - alert: UpgradeCertificateRunsOut
-    expr: leaderlast_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+  - alert: UpgradeCertificateRunsOut # less than two weeks, and less than a fifth of the lifetime, are left
+    expr: | # library 0.7.0 exports no due time
+      leaderlast_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        unless leaderlast_certificate_renewal_due_timestamp_seconds > time()
     labels: {severity: warning}
     annotations:
       summary: >-
-        {{ $labels.instance }}: a certificate needed to rejoin the cluster expires in {{ $value | humanizeDuration }}
+        {{ $labels.instance }}: a certificate is overdue for renewal, and the first expires in
+        {{ $value | humanizeDuration }}
   - alert: UpgradeBakeFailed
     expr: leaderlast_bake_alarm == 1
     labels: {severity: critical}

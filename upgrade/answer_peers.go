@@ -56,7 +56,7 @@ func (o internalOperations) PeerReport(ctx context.Context) (peerapi.Report, err
 	if o.fleet == nil { // the members of a fleet do not report this field
 		report.Uptime = time.Since(o.started.At)
 	}
-	report.BadTLSFiles = o.peers.HasBadTLSFiles(o.c.Cluster)
+	report.BadTLSFiles = o.peers.HasBadTLSFiles(&o.started.Certificates)
 	report.Leader, report.Members = o.peers.Leader()
 	report.Room = o.staging.FreeSpace(ctx)
 	report.At = time.Now().UTC()

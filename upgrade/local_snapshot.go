@@ -68,6 +68,13 @@ type Snapshot struct {
 	// Feed is the state of automatic updates, at most a few minutes old. It is nil if no feed is configured, and right
 	// after startup.
 	Feed *api.StatusFeed
+
+	// CertificateExpiry is the earliest expiry among the certificates that this member uses, including the members' CA.
+	// It is zero if the library knows none.
+	CertificateExpiry time.Time
+	// CertificateDue is when the first of them is overdue for renewal: it then has less than two weeks, and less than a
+	// fifth of its lifetime, left.
+	CertificateDue time.Time
 }
 
 // A cachedState is what the loop keeps for later calls of Snapshot.
@@ -92,6 +99,10 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	if cached.rollbackDismissed {
 		s.Bake = nil
 	}
+
+	expiry := o.started.Certificates.Expiry()
+	s.CertificateExpiry = expiry.At
+	s.CertificateDue = expiry.Due
 
 	localReport := o.ownAlarms()
 	s.Alarms = append(decide.RunAlarms(&cached.run), situation.MemberAlarms(&localReport)...)

@@ -100,6 +100,7 @@ func New(c Config) (*Orchestrator, error) {
 		}
 	}
 	c.chooseReplacer()
+	c.useClusterCertificates()
 	if files := c.Started.data; files != nil {
 		c.excludeOwnFiles(files)
 	}

@@ -32,7 +32,7 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 		addReportedDetails(v, &member, &report)
 	}
 
-	member.Certificate = poll.dueCertificates()[member.ID]
+	member.Certificate = cmp.Or(poll.dueCertificates()[member.ID], member.Certificate)
 	member.Silent = o.peers.WhyUnreachable(v.Members[i])
 	if report.Stopping {
 		member.Silent = "it is shutting down"
@@ -70,13 +70,16 @@ func (o *Orchestrator) addOwnDetails(ctx context.Context, v *decide.View, member
 	member.Revoked = o.trust.Revoked()
 	member.ProgramPath = o.started.Program.Path
 	member.Packaged = o.isPackaged()
+	if expiry := o.started.Certificates.Expiry(); expiry.Overdue() {
+		member.Certificate = &expiry.At
+	}
 
 	// The state of the installed file and of the replica is shown only between runs.
 	if !decide.UnderWay(&v.Run) {
 		member.AtPath = o.binaries.AtPath(ctx)
 		member.Damaged = v.Local.Standing.Damaged
 		member.Restore = o.integrity.Restore()
-		member.BadTLSFiles = o.peers.HasBadTLSFiles(o.c.Cluster)
+		member.BadTLSFiles = o.peers.HasBadTLSFiles(&o.started.Certificates)
 	}
 }
 

@@ -373,6 +373,7 @@ func (c Config) machine(s *guard.Started, customReplacer bool) precheck.Machine 
 		CustomReplacer: customReplacer,
 		Copier:         c.Capabilities,
 		Method:         c.Restart,
+		Certificates:   &s.Certificates,
 		Store:          c.StoreDir,
 		Skip:           c.SkipChecks,
 		StartLimit:     c.StartLimit,

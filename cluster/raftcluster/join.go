@@ -46,6 +46,8 @@ type JoinConfig struct {
 
 	// Logger receives diagnostic messages. If nil, nothing is logged.
 	Logger Logger
+
+	addressProvider raft.ServerAddressProvider // of the Transport that calls Join; may be nil
 }
 
 // A Node holds the backends that a raft server needs for upgrades. Assign its fields to the fields of upgrade.Config
@@ -97,6 +99,7 @@ func Join(c JoinConfig) (*Node, error) {
 		URL:            peers.addresses.urlOf,
 		Logger:         c.Logger,
 		Replica:        fsm.replica,
+		Certificates:   c.watchCertificates(),
 		appliedThrough: progress.appliedThrough,
 		exposure:       c.portExposure(),
 	})

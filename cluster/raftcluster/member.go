@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/mtls"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/replica"
 )
 
@@ -68,8 +68,8 @@ type Config struct {
 	// and package raftnode set it.
 	Replica *replica.Observer
 
-	// TLSFiles checks this member's TLS files. Leave it nil: only [Transport.NewRaft] and package raftnode set it.
-	TLSFiles mtls.Rereader
+	// Certificates are those of this member. Leave it nil: only [Join] and package raftnode set it.
+	Certificates *certfile.Source
 
 	// appliedThrough reports whether the state machine has applied everything up to index, even if Applied returns a
 	// lower index. It may be nil.

@@ -20,7 +20,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -44,13 +43,8 @@ type peers struct {
 }
 
 // newPeers creates the HTTP transport for requests to other members, and starts looking up the URLs of their upgrade
-// APIs. It also verifies the certificate that was passed to ListenTLS, which has no logger.
+// APIs.
 func newPeers(c JoinConfig) *peers {
-	if m, ok := c.Members.(members); ok {
-		if s, ok := m.s.StreamLayer.(secure); ok {
-			mtls.WarnIfUntrusted(s.config, c.Logger.Warn)
-		}
-	}
 	p := &peers{c: c, addresses: &addresses{lookup: c.URL, log: c.Logger, known: map[raft.ServerID]*address{}}}
 	p.transport = &http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: idleTimeout}
 	for _, s := range p.servers() {

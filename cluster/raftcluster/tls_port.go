@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
@@ -20,17 +21,22 @@ import (
 // c.ServerName. c.ClientAuth is ignored, also in the result of c.GetConfigForClient. The error wraps fs.ErrInvalid if
 // the CA or the certificate is missing.
 //
+// If c comes from raftnode.LoadTLS, renewed files take effect once [Join] has been called.
+//
 // Members with and without TLS cannot communicate.
 func ListenTLS(bind string, advertise net.Addr, c *tls.Config) (toRaft, toMembers raft.StreamLayer, err error) {
-	if c, err = mtls.Config(c); err != nil {
+	config, err := mtls.Config(c)
+	if err != nil {
 		return nil, nil, fmt.Errorf("raftcluster: listen on %s: %w", bind, err)
 	}
 	t, err := listen(bind, advertise)
 	if err != nil {
 		return nil, nil, err
 	}
-	t.Listener = tls.NewListener(t.Listener, c)
-	toRaft, toMembers = Share(secure{t, c})
+
+	source := certfile.SourceOf(c.Clone())
+	t.Listener = mtls.NewListener(t.Listener, config, source)
+	toRaft, toMembers = Share(secure{tcp: t, config: config, source: source})
 	return toRaft, toMembers, nil
 }
 
@@ -38,10 +44,11 @@ func ListenTLS(bind string, advertise net.Addr, c *tls.Config) (toRaft, toMember
 type secure struct {
 	tcp
 	config *tls.Config
+	source *certfile.Source
 }
 
 func (s secure) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", string(addr), s.config)
+	return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", string(addr), s.source.Apply(s.config))
 }
 
 // An exposure records that the members' port accepts unauthenticated connections, for cluster.Member.OpenPort. For

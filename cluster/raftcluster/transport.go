@@ -3,6 +3,7 @@ package raftcluster
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +14,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/internal/backend"
-	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
 // The defaults of TransportConfig.Network.
@@ -34,8 +34,8 @@ type TransportConfig struct {
 	// Any certificate from the CA is admitted, so use that CA for nothing else. The certificate must allow server and
 	// client authentication, and name the host of this member's address in raft's configuration.
 	//
-	// The files are read at startup, and checked before every upgrade, restart and drain. A file that cannot be loaded
-	// also refuses a rollback, because no binary would start. A certificate that is merely invalid does not.
+	// Renewed files take effect within seconds. Files that are half replaced or invalid are not used, and refuse
+	// upgrades, restarts and drains. Only files that cannot be loaded also refuse a rollback.
 	CAFile, CertFile, KeyFile string
 
 	// AllowOpenPort lets a new member use plain TCP on an address other than loopback, where anyone who reaches the
@@ -61,7 +61,7 @@ type Transport struct {
 
 	config    TransportConfig
 	slot      *backend.Slot // nil without a Server
-	certs     *mtls.Loaded  // nil without TLS
+	certs     *tls.Config   // nil without TLS
 	toMembers raft.StreamLayer
 	log       Logger
 	node      *Node // set by NewRaft
@@ -96,7 +96,7 @@ func NewTransport(bind string, advertise net.Addr, c TransportConfig) (*Transpor
 	if t.certs == nil {
 		network.Stream, t.toMembers, err = ListenTCP(bind, advertise)
 	} else {
-		network.Stream, t.toMembers, err = ListenTLS(bind, advertise, t.certs.Config())
+		network.Stream, t.toMembers, err = ListenTLS(bind, advertise, t.certs)
 	}
 	if err != nil {
 		return nil, err
@@ -156,12 +156,11 @@ func (t *Transport) NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStor
 		Upgrades: upgrades,
 		URL:      t.config.URL,
 		Logger:   t.log,
+
+		addressProvider: t.config.Network.ServerAddressProvider,
 	})
 	if err != nil {
 		return nil, errors.Join(err, r.Shutdown().Error())
-	}
-	if t.certs != nil {
-		t.node.Cluster.c.TLSFiles = transportFiles{transport: t, raft: r, local: config.LocalID}
 	}
 
 	if t.slot == nil {
@@ -178,37 +177,8 @@ func (t *Transport) fillSlot(r *raft.Raft, storesErr error) {
 	t.slot.Tracking = t.node.Tracking
 	t.slot.PeerClient = t.node.PeerClient
 	t.slot.OnStop(func(context.Context) error { return r.Shutdown().Error() })
-
-	t.slot.Reread = func() error {
-		filesErr := t.node.Cluster.RereadTLS()
-
-		// Report the worst: a member that would not start, then one that would lose its data.
-		if errors.Is(filesErr, mtls.ErrRejected) {
-			return cmp.Or(storesErr, filesErr)
-		}
-		return cmp.Or(filesErr, storesErr)
-	}
-}
-
-// dialedHost returns the host that other members dial to reach the server id, or "" if it is not among servers. That
-// need not be the advertised host: a member may have been added by name.
-func (t *Transport) dialedHost(servers []raft.Server, id raft.ServerID) string {
-	var address raft.ServerAddress
-	for _, server := range servers {
-		if server.ID == id {
-			address = server.Address
-		}
-	}
-
-	// Raft prefers the provider's answer, and falls back to the configuration.
-	if provider := t.config.Network.ServerAddressProvider; provider != nil {
-		if provided, err := provider.ServerAddr(id); err == nil {
-			address = provided
-		}
-	}
-
-	host, _, _ := net.SplitHostPort(string(address)) // "" on error
-	return host
+	t.slot.Reread = func() error { return storesErr }
+	t.slot.Certificates = t.node.Cluster.CertificateSource()
 }
 
 // Node returns the upgrade backends, for example to call [Member.Sync]. It returns nil before [Transport.NewRaft].

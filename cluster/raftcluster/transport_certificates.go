@@ -1,16 +1,20 @@
 package raftcluster
 
 import (
+	"cmp"
+	"crypto/tls"
 	"fmt"
+	"net"
 	"strings"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
 // loadCertificates reads the TLS files of c. It returns nil if c names none.
-func loadCertificates(c *TransportConfig) (*mtls.Loaded, error) {
+func loadCertificates(c *TransportConfig) (*tls.Config, error) {
 	var missing []string
 	if c.CAFile == "" {
 		missing = append(missing, "CA file")
@@ -29,32 +33,56 @@ func loadCertificates(c *TransportConfig) (*mtls.Loaded, error) {
 			"name all three of CA, certificate and key, or none for plain TCP", strings.Join(missing, " and no "))
 	}
 
-	loaded, err := mtls.Files{CA: c.CAFile, Cert: c.CertFile, Key: c.KeyFile}.Open()
+	loaded, err := mtls.Load(certfile.Files{CA: c.CAFile, Cert: c.CertFile, Key: c.KeyFile})
 	if err != nil {
 		return nil, fmt.Errorf("raftcluster: %w", err)
 	}
 	return loaded, nil
 }
 
-// transportFiles are the TLS files of a Transport whose raft is running.
-type transportFiles struct {
-	transport *Transport
-	raft      *raft.Raft
-	local     raft.ServerID
-}
-
-// RereadTLS implements mtls.Rereader.
-func (f transportFiles) RereadTLS() error {
-	servers := f.raft.GetConfiguration().Configuration().Servers
-	_, err := f.transport.certs.Reread(f.transport.dialedHost(servers, f.local), len(servers) > 1)
-	return err
-}
-
-// RereadTLS returns an error unless this member could restart with its TLS files as they are now. It returns nil if it
-// does not know them. Applications do not call it.
-func (m *Member) RereadTLS() error {
-	if m.c.TLSFiles == nil {
+// watchCertificates follows the TLS files of the members' port until raft shuts down, and returns their Source. It
+// returns nil unless the port comes from ListenTLS, which has neither a logger nor raft's configuration.
+func (c JoinConfig) watchCertificates() *certfile.Source {
+	sharedPort, isShared := c.Members.(members)
+	if !isShared {
 		return nil
 	}
-	return m.c.TLSFiles.RereadTLS()
+	port, isSecure := sharedPort.s.StreamLayer.(secure)
+	if !isSecure {
+		return nil
+	}
+
+	rule := func(inUse, next *certfile.Set) error {
+		servers := c.Raft.GetConfiguration().Configuration().Servers
+		host := cmp.Or(port.config.ServerName, c.dialedHost(servers))
+		return mtls.VerifyRenewal(inUse, next, host, len(servers) > 1)
+	}
+	mtls.WarnIfUntrusted(port.config, c.Logger.Warn)
+	port.source.Watch(sharedPort.s.stopping, rule, c.Logger)
+	return port.source
 }
+
+// dialedHost returns the host that other members dial to reach this one, or "" if it is not among servers. That need
+// not be the advertised host: a member may have been added by name.
+func (c JoinConfig) dialedHost(servers []raft.Server) string {
+	var address raft.ServerAddress
+	for _, server := range servers {
+		if server.ID == c.Local {
+			address = server.Address
+		}
+	}
+
+	// Raft prefers the provider's answer, and falls back to the configuration.
+	if c.addressProvider != nil {
+		if provided, err := c.addressProvider.ServerAddr(c.Local); err == nil {
+			address = provided
+		}
+	}
+
+	host, _, _ := net.SplitHostPort(string(address)) // "" on error
+	return host
+}
+
+// CertificateSource returns the certificates of this member, or nil if it does not know them. Applications do not call
+// it.
+func (m *Member) CertificateSource() *certfile.Source { return m.c.Certificates }

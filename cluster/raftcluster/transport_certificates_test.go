@@ -15,7 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
-	"github.com/leaderlast/leaderlast/internal/mtls"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
 )
 
@@ -28,7 +28,7 @@ func checkOfFiles(t *testing.T, c raftcluster.TransportConfig, address raft.Serv
 	server := new(slotServer)
 	c.Server = server
 	startRaft(t, newTransport(t, c), "m1", &kv{}, servers...)
-	return server.slot.Reread
+	return server.slot.Certificates.Reread
 }
 
 // install writes a certificate from issuer into the files of c, and trusts the given CAs.
@@ -75,7 +75,7 @@ func TestCertificateFilesOfAnotherCA(t *testing.T) {
 			err := check()
 			if tc.wantErr == "" {
 				noError(t, err)
-			} else if !errors.Is(err, mtls.ErrRejected) || !strings.Contains(err.Error(), tc.wantErr) {
+			} else if !errors.Is(err, certfile.ErrRejected) || !strings.Contains(err.Error(), tc.wantErr) {
 				t.Errorf("got %v, want a rejection with %q", err, tc.wantErr)
 			}
 		})
@@ -89,7 +89,7 @@ func TestCertificateFilesNameTheHost(t *testing.T) {
 	noError(t, checkOfFiles(t, c, "localhost:7001", other)())
 
 	err := checkOfFiles(t, c, "127.0.0.9:7001", other)()
-	if !errors.Is(err, mtls.ErrRejected) || !errors.As(err, new(x509.HostnameError)) {
+	if !errors.Is(err, certfile.ErrRejected) || !errors.As(err, new(x509.HostnameError)) {
 		t.Errorf("a certificate for another host: %v", err)
 	}
 }
@@ -119,7 +119,7 @@ func TestCertificateFilesExpired(t *testing.T) {
 	// The member starts nevertheless, as a rollback needs.
 	err = checkOfFiles(t, c, "127.0.0.1:7001")()
 	var invalid x509.CertificateInvalidError
-	if !errors.Is(err, mtls.ErrRejected) || !errors.As(err, &invalid) || invalid.Reason != x509.Expired {
+	if !errors.Is(err, certfile.ErrRejected) || !errors.As(err, &invalid) || invalid.Reason != x509.Expired {
 		t.Errorf("an expired certificate: %v", err)
 	}
 }
@@ -142,7 +142,7 @@ func TestCertificateFilesHalfReplaced(t *testing.T) {
 	cert, _, err := ca.Member("m1")
 	noError(t, err)
 	noError(t, os.WriteFile(c.CertFile, cert, 0o600))
-	if err := check(); err == nil || errors.Is(err, mtls.ErrRejected) {
+	if err := check(); err == nil || errors.Is(err, certfile.ErrRejected) {
 		t.Errorf("a new certificate with the old key: %v", err)
 	}
 }

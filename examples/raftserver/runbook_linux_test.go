@@ -411,8 +411,6 @@ func (n *runbookCluster) expires() {
 	})
 	n.shows("certificate", n.atTerminal("m1", "./raftkvd upgrade check", upgradecmd.CodeRefused), 0, "m3  member-certificate", "  seen ")
 	n.types(".", strings.Join(n.blocks("A certificate has expired"), ""), 0)
-	n.stop("m3")
-	n.start("m3", "")
 	n.up(3)
 }
 

@@ -218,9 +218,12 @@ func (s *server) serve(ctx context.Context) (err error) {
 
 // newHTTPServer returns the server for clients.
 func (s *server) newHTTPServer(handler http.Handler) *http.Server {
+	// The node follows the renewal of the certificate. It is open before the first client is accepted.
+	certificate := func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) { return s.node.GetCertificate(hello) }
+
 	return &http.Server{
 		Handler:           handler,
-		TLSConfig:         &tls.Config{Certificates: s.tls.Certificates, MinVersion: tls.VersionTLS12},
+		TLSConfig:         &tls.Config{GetCertificate: certificate, MinVersion: tls.VersionTLS12},
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       8 * time.Second,
 		IdleTimeout:       2 * time.Minute,

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -30,5 +31,7 @@ type Slot struct {
 	Cluster    cluster.Membership
 	Tracking   tracking.Store
 	PeerClient *http.Client
-	Reread     func() error // checks the files and stores that the backend's next start reads; may be nil
+	Reread     func() error // checks the stores that the backend's next start reads; may be nil
+
+	Certificates *certfile.Source // nil without TLS; also counts if the application wraps Cluster
 }

@@ -1,5 +1,7 @@
 // Package certfile reads certificates and private keys from files. It accepts PEM, as any editor saves it, and DER,
 // which Windows exports.
+//
+// Every port of a server gets its certificate from a [Source], which follows the renewal of the files.
 package certfile
 
 import (
@@ -15,19 +17,25 @@ import (
 
 // Pair reads a certificate, followed by any intermediate certificates, and its private key.
 func Pair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := readCertificates(certFile)
+	pair, _, err := readPair(certFile, keyFile)
+	return pair, err
+}
+
+// readPair implements Pair, and also returns the content of certFile as PEM.
+func readPair(certFile, keyFile string) (pair tls.Certificate, certPEM []byte, err error) {
+	certPEM, err = readCertificates(certFile)
 	if err != nil {
-		return tls.Certificate{}, err
+		return pair, nil, err
 	}
 	key, err := readPrivateKey(keyFile)
 	if err != nil {
-		return tls.Certificate{}, err
+		return pair, nil, err
 	}
-	pair, err := tls.X509KeyPair(cert, key)
+	pair, err = tls.X509KeyPair(certPEM, key)
 	if err != nil {
-		return tls.Certificate{}, &pairError{certFile: certFile, keyFile: keyFile, cause: err}
+		return pair, nil, &pairError{certFile: certFile, keyFile: keyFile, cause: err}
 	}
-	return pair, nil
+	return pair, certPEM, nil
 }
 
 // Pool reads a file of CA certificates.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/certfile"
@@ -50,6 +51,19 @@ func Config(c *tls.Config) (*tls.Config, error) {
 	return c, nil
 }
 
+// Load reads the files of a member. It does not verify the certificate, because a rollback needs the server to start
+// regardless. [certfile.SourceOf] finds the files in the result.
+func Load(files certfile.Files) (*tls.Config, error) {
+	if files.CA == "" {
+		return nil, Invalidf("the name of the members' CA file is empty")
+	}
+	set, err := files.Load()
+	if err != nil {
+		return nil, fmt.Errorf("member's TLS files: %w", err)
+	}
+	return set.Config(), nil
+}
+
 // WarnIfUntrusted logs each of c.Certificates that has expired, or that neither c.RootCAs nor c.ClientCAs has signed.
 // That is no reason to refuse a start: the other members may trust more CAs, and a rollback needs the server to start.
 func WarnIfUntrusted(c *tls.Config, warn func(msg string, args ...any)) {
@@ -57,7 +71,7 @@ func WarnIfUntrusted(c *tls.Config, warn func(msg string, args ...any)) {
 		err := verify(own, c.RootCAs)
 		if err != nil && (c.ClientCAs == nil || verify(own, c.ClientCAs) != nil) {
 			warn("other members may reject this member's certificate", "error", err,
-				"do", "install a valid certificate from the members' CA, and restart this member")
+				"do", "install a valid certificate from the members' CA")
 		}
 	}
 }

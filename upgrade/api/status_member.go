@@ -65,8 +65,8 @@ type StatusMember struct {
 	// returned an error for one. It is "" otherwise, and during a run.
 	Restore string `json:"snapshot_restore,omitempty"`
 
-	// BadTLSFiles reports that the member could not start or rejoin with its TLS files as they are now. It is known for
-	// the files of raftcluster.NewTransport and raftnode.LoadTLS, and is false during a run.
+	// BadTLSFiles reports that the member does not accept its TLS files as they are now, and so refuses to restart. It
+	// is known for the files that the library loads, and is false during a run.
 	BadTLSFiles bool `json:"bad_tls_files,omitempty"`
 
 	// Turn holds the timestamps of the member's part in this run. It is nil before that begins and, with more than

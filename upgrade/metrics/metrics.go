@@ -19,6 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -30,9 +31,9 @@ type Config struct {
 	// Source supplies the upgrade state at each scrape. It is required.
 	Source Source
 
-	// Certificates, if set, returns the current certificates that this member needs to rejoin after a restart. Their
-	// earliest expiry is exported. Without this, an expiry may go unnoticed until the restart, because certificates are
-	// checked only on new connections.
+	// Certificates, if set, returns further certificates that this member uses. The expiry metrics cover them, along
+	// with those of [upgrade.Snapshot]. Set it for certificates that the library never sees, such as the results of
+	// your own GetCertificate.
 	Certificates func() []*x509.Certificate
 }
 
@@ -101,6 +102,7 @@ func New(c Config) prometheus.Collector {
 	m.alarms = m.gauge("alarm_info", "An alarm that is raised, and not overruled.", "source", "version")
 
 	m.expiry = m.gauge("certificate_expiry_timestamp_seconds", "Earliest expiry of this member's certificates.")
+	m.renewal = m.gauge("certificate_renewal_due_timestamp_seconds", "When the first of them is overdue for renewal.")
 	return m
 }
 
@@ -120,7 +122,7 @@ type collector struct {
 	feed, available, problem, feedExpiry, withdrawn, bake, alarm    *prometheus.Desc
 	wave, failures, rollback, serving, needed                       *prometheus.Desc
 	verdict, period, requests, errorRatio, rejectedRatio, latency   *prometheus.Desc
-	canaryAlarm, alarms, rolledBack                                 *prometheus.Desc
+	canaryAlarm, alarms, rolledBack, renewal                        *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -151,9 +153,17 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	if snapshot.Feed != nil {
 		m.collectFeed(out, &snapshot)
 	}
+	m.collectCertificates(out, &snapshot)
+}
+
+// collectCertificates exports the earliest dates among the certificates of the library and of the application.
+func (m *collector) collectCertificates(out exporter, s *upgrade.Snapshot) {
+	expiry := certfile.Expiry{At: s.CertificateExpiry, Due: s.CertificateDue}
 	if m.Certificates != nil {
-		out.setTime(m.expiry, firstExpiry(m.Certificates()))
+		expiry = expiry.With(m.Certificates()...)
 	}
+	out.setTime(m.expiry, expiry.At)
+	out.setTime(m.renewal, expiry.Due)
 }
 
 // An exporter sends the values of one call of Collect.
@@ -343,16 +353,4 @@ func oneIf(is bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-func firstExpiry(all []*x509.Certificate) (first time.Time) {
-	for _, c := range all {
-		if c == nil {
-			continue
-		}
-		if first.IsZero() || c.NotAfter.Before(first) {
-			first = c.NotAfter
-		}
-	}
-	return first
 }

@@ -37,7 +37,8 @@ var busy = Config{
 			Before: tracking.Traffic{Seconds: 600, Requests: 1000, Failed: 1, Rejected: 20,
 				Latency: 12 * time.Millisecond},
 			After: tracking.Traffic{Seconds: 16, Requests: 40, Failed: 30, Rejected: 10}},
-		Alarms:       []api.Alarm{{Source: "canary", Version: "1.1.0"}, {Source: "damage", Version: "1.1.0"}},
+		Alarms:            []api.Alarm{{Source: "canary", Version: "1.1.0"}, {Source: "damage", Version: "1.1.0"}},
+		CertificateExpiry: at(30), CertificateDue: at(6),
 		MinAvailable: 2,
 		RolledBack:   "1.0.5",
 		Last:         &upgrade.SnapshotTurn{Took: 8200 * time.Millisecond, Away: 65 * time.Millisecond},
@@ -48,7 +49,9 @@ var busy = Config{
 			Turns: []tracking.Turn{{Member: "m3", State: tracking.Rejoining, Since: at(5), Began: at(4), Confirm: time.Minute}},
 		},
 	},
-	Certificates: func() []*x509.Certificate { return []*x509.Certificate{{NotAfter: at(20)}, nil, {NotAfter: at(10)}} },
+	Certificates: func() []*x509.Certificate {
+		return []*x509.Certificate{{NotBefore: at(0), NotAfter: at(20)}, nil, {NotBefore: at(0), NotAfter: at(10)}}
+	},
 }
 
 // scrape returns what Prometheus would read.
@@ -92,6 +95,7 @@ canary_requests{period="after"} 40
 canary_requests{period="before"} 1000
 canary_verdict_info{verdict="degraded",version="1.1.0"} 1
 certificate_expiry_timestamp_seconds 10
+certificate_renewal_due_timestamp_seconds 6
 feed_available_info{version="1.3.0"} 1
 feed_expiry_timestamp_seconds 12
 feed_info{mode="install",reason="TooYoung"} 1

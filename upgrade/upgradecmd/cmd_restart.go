@@ -23,7 +23,7 @@ import (
 func (t *tree) restart() *cobra.Command {
 	cmd := leaf("restart [MEMBER...]", "Restart the members one at a time, for new settings or a package",
 		`Restart all members, or those named, after confirmation: one at a time, and the
-leader last. Use it to load a changed configuration file or certificate. It
+leader last. Use it to load a changed configuration file or release key. It
 stops at the first member that fails, or with "cancel". Upgrades and other
 restarts wait for it, and end if it fails.
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
@@ -76,7 +77,7 @@ func (c *conn) Close() error {
 }
 
 func newPort(l net.Listener, i *identity, log hclog.Logger) *port {
-	mtls.WarnIfUntrusted(&tls.Config{Certificates: i.base.Certificates, RootCAs: i.roots}, log.Warn)
+	mtls.WarnIfUntrusted(&tls.Config{Certificates: i.base.Certificates, RootCAs: i.base.RootCAs}, log.Warn)
 	p := &port{
 		listener:  l,
 		identity:  i,
@@ -92,24 +93,23 @@ func newPort(l net.Listener, i *identity, log hclog.Logger) *port {
 
 // start accepts connections in the background until stop is called.
 func (p *port) start() {
-	config := p.identity.server(slices.Collect(maps.Keys(p.protocols)))
 	p.accepted = make(chan struct{})
 	go func() {
 		defer close(p.accepted)
-		p.accept(config)
+		p.accept()
 	}()
 }
 
 // accept starts a TLS handshake for each incoming connection, until stop is called or the listener is closed. It
 // retries other errors with backoff.
-func (p *port) accept(config *tls.Config) {
+func (p *port) accept() {
 	const maxDelay = time.Second
 	failures := 0
 	for p.accepting.Err() == nil {
 		c, err := p.listener.Accept()
 		if err == nil {
 			failures = 0
-			p.startHandshake(c, config)
+			p.startHandshake(c)
 			continue
 		}
 
@@ -131,13 +131,13 @@ func (p *port) accept(config *tls.Config) {
 }
 
 // startHandshake begins the TLS handshake of c in the background, or closes c if the port is closed.
-func (p *port) startHandshake(c net.Conn, config *tls.Config) {
+func (p *port) startHandshake(c net.Conn) {
 	if !p.admitHandshake(c) {
 		c.Close()
 		return
 	}
 
-	started := p.tasks.run(func() { p.handshake(c, config) })
+	started := p.tasks.run(func() { p.handshake(c) })
 	if !started { // the port has been closed meanwhile
 		p.endHandshake(c)
 		p.forget(c)
@@ -163,10 +163,10 @@ func (p *port) admitHandshake(c net.Conn) bool {
 }
 
 // handshake authenticates an incoming connection, and passes it to the handler of the negotiated protocol.
-func (p *port) handshake(raw net.Conn, config *tls.Config) {
+func (p *port) handshake(raw net.Conn) {
 	ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
 	defer cancel()
-	t := tls.Server(raw, config)
+	t := tls.Server(raw, p.identity.server(slices.Collect(maps.Keys(p.protocols))))
 	err := t.HandshakeContext(ctx)
 	p.endHandshake(raw)
 	if err != nil {

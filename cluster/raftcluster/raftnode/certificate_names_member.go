@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
@@ -52,14 +53,15 @@ func CertificateID(cert *x509.Certificate) (raft.ServerID, error) {
 // LoadTLS returns a configuration for [Config.TLS] from three PEM or DER files: the certificate of the members' CA,
 // this member's certificate, and its private key.
 //
-// An httpserver.Server or daemon.Server checks these files before every upgrade, restart and drain. It also does if you
-// pass the result to its ServePeers.
+// Renewed files take effect within seconds, also if you pass the result to raftcluster.ListenTLS or a Server's
+// ServePeers. Files that are half replaced or invalid are not used, and refuse upgrades, restarts and drains. None of
+// this holds if you change the certificate or RootCAs in the result, which itself keeps the content that it has now.
 func LoadTLS(ca, cert, key string) (*tls.Config, error) {
-	loaded, err := mtls.Files{CA: ca, Cert: cert, Key: key}.Open()
+	config, err := mtls.Load(certfile.Files{CA: ca, Cert: cert, Key: key})
 	if err != nil {
 		return nil, fmt.Errorf("raftnode: %w", err)
 	}
-	return loaded.Config(), nil
+	return config, nil
 }
 
 // errNotMember is wrapped by the error for a certificate from the right CA that identifies no member, or not the member

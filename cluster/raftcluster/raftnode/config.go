@@ -54,7 +54,7 @@ type Config struct {
 
 	// TLS configures mutual TLS between members. Its certificate must identify this member with a [MemberURI], and
 	// allow server and client authentication. RootCAs is the CA of all members. GetCertificate and GetClientCertificate
-	// may replace Certificates.
+	// may replace Certificates. The files of [LoadTLS] can be renewed without a restart.
 	//
 	// VerifyPeerCertificate and VerifyConnection are called for both incoming and outgoing connections.
 	// GetConfigForClient is ignored, and so is ClientCAs if RootCAs is set.

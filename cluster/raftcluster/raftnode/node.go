@@ -85,6 +85,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 		defer cancel()
 		return nil, fmt.Errorf("raftnode: open %s: %w", c.ID, errors.Join(err, n.shutdown(limit)))
 	}
+	identity.source.Watch(n.port.ctx, n.verifyRenewal, n.log)
 	n.port.start()
 	return n, nil
 }
@@ -201,15 +202,15 @@ func (n *Node) bootstrap(snapshots raft.SnapshotStore) error {
 func (n *Node) openBackends() error {
 	var err error
 	n.member, err = raftcluster.New(raftcluster.Config{
-		Raft:     n.raft,
-		Local:    raft.ServerID(n.c.ID),
-		Applied:  n.fsm.applied.Load,
-		Call:     n.ask,
-		URL:      n.c.URL,
-		Probe:    n.c.Probe,
-		Logger:   n.log,
-		Replica:  n.fsm.replica,
-		TLSFiles: tlsFiles{node: n},
+		Raft:         n.raft,
+		Local:        raft.ServerID(n.c.ID),
+		Applied:      n.fsm.applied.Load,
+		Call:         n.ask,
+		URL:          n.c.URL,
+		Probe:        n.c.Probe,
+		Logger:       n.log,
+		Replica:      n.fsm.replica,
+		Certificates: n.port.identity.source,
 	})
 	if err != nil {
 		return err

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leaderlast/leaderlast/internal/certfile"
 )
 
 // ALPN names of the protocols on the port. An incompatible change to a protocol requires a new name.
@@ -21,9 +22,9 @@ const (
 // identity builds the TLS configurations for accepting and dialling. Chains are verified only against the members' CA,
 // and peers are identified by member ID rather than host name.
 type identity struct {
-	base  *tls.Config
-	roots *x509.CertPool
-	app   *tls.Config // the application's configuration, whose checks run after ours
+	base   *tls.Config // its RootCAs are the members' CA
+	source *certfile.Source
+	app    *tls.Config // the application's configuration, whose checks run after ours
 	// member returns nil if id is a member. It is asked in every handshake.
 	member func(id raft.ServerID) error
 }
@@ -40,24 +41,13 @@ func newIdentity(local raft.ServerID, c *tls.Config, checkMember func(raft.Serve
 	}
 
 	for _, pair := range c.Certificates {
-		leaf := pair.Leaf
-		if leaf == nil {
-			parsed, err := x509.ParseCertificate(pair.Certificate[0])
-			if err != nil {
-				return nil, fmt.Errorf("Config.TLS: %w", err)
-			}
-			leaf = parsed
-		}
-		id, err := CertificateID(leaf)
-		if err != nil {
+		if err := checkIdentifies(pair, local); err != nil {
 			return nil, err
-		}
-		if id != local {
-			return nil, fmt.Errorf("Config.TLS: the certificate is that of member %q, not of %q", id, local)
 		}
 	}
 
 	base := c.Clone()
+	base.RootCAs = roots
 	base.MinVersion = tls.VersionTLS13
 	base.MaxVersion = 0
 	base.GetConfigForClient = nil
@@ -65,14 +55,35 @@ func newIdentity(local raft.ServerID, c *tls.Config, checkMember func(raft.Serve
 	// Connections are long-lived, so session resumption saves little, and it would skip the exchange of certificates.
 	base.SessionTicketsDisabled = true
 	base.ClientSessionCache = nil
-	return &identity{base: base, roots: roots, app: c.Clone(), member: checkMember}, nil
+
+	app := c.Clone()
+	return &identity{base: base, source: certfile.SourceOf(app), app: app, member: checkMember}, nil
 }
 
-// server returns the TLS configuration for incoming connections, which admits only members.
+// checkIdentifies returns an error unless pair is the certificate of the member local.
+func checkIdentifies(pair tls.Certificate, local raft.ServerID) error {
+	leaf, err := x509.ParseCertificate(pair.Certificate[0])
+	if err != nil {
+		return fmt.Errorf("Config.TLS: %w", err)
+	}
+	id, err := CertificateID(leaf)
+	if err != nil {
+		return err
+	}
+	if id != local {
+		return fmt.Errorf("Config.TLS: the certificate is that of member %q, not of %q", id, local)
+	}
+	return nil
+}
+
+// current returns a copy of the base configuration, with the certificate and CAs that are now in use.
+func (i *identity) current() *tls.Config { return i.source.Apply(i.base).Clone() }
+
+// server returns the TLS configuration for an incoming connection, which admits only members.
 func (i *identity) server(protocols []string) *tls.Config {
-	c := i.base.Clone()
+	c := i.current()
 	c.ClientAuth = tls.RequireAndVerifyClientCert
-	c.ClientCAs = i.roots
+	c.ClientCAs = c.RootCAs
 	c.NextProtos = protocols
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		id, err := CertificateID(s.PeerCertificates[0])
@@ -113,11 +124,11 @@ func (i *identity) runAppChecks(s tls.ConnectionState) error {
 // client returns the TLS configuration for dialling. The peer must be one of the members in want. The handshake
 // stores the peer's verified chains in chains.
 func (i *identity) client(protocol string, want []raft.ServerID, chains *[][]*x509.Certificate) *tls.Config {
-	config := i.base.Clone()
+	config := i.current()
 	config.NextProtos = []string{protocol}
 	config.InsecureSkipVerify = true // skips the host name check; the chain is verified below
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		verified, err := i.verifyServerChain(state.PeerCertificates, config.Time)
+		verified, err := verifyServerChain(state.PeerCertificates, config)
 		if err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
 		}
@@ -141,15 +152,15 @@ func (i *identity) client(protocol string, want []raft.ServerID, chains *[][]*x5
 	return config
 }
 
-// verifyServerChain verifies the certificates that a server has sent against the members' CA. now may be nil.
-func (i *identity) verifyServerChain(certs []*x509.Certificate, now func() time.Time) ([][]*x509.Certificate, error) {
+// verifyServerChain verifies the certificates that a server has sent against the members' CA in config.
+func verifyServerChain(certs []*x509.Certificate, config *tls.Config) ([][]*x509.Certificate, error) {
 	opts := x509.VerifyOptions{
-		Roots:         i.roots,
+		Roots:         config.RootCAs,
 		Intermediates: x509.NewCertPool(),
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
-	if now != nil {
-		opts.CurrentTime = now()
+	if config.Time != nil {
+		opts.CurrentTime = config.Time()
 	}
 	for _, cert := range certs[1:] {
 		opts.Intermediates.AddCert(cert)

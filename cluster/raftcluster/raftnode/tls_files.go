@@ -1,30 +1,31 @@
 package raftnode
 
 import (
-	"cmp"
+	"crypto/tls"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
-// tlsFiles are the files from which [LoadTLS] has read the Config.TLS of a node, if it has.
-type tlsFiles struct{ node *Node }
-
-// RereadTLS implements mtls.Rereader.
-func (f tlsFiles) RereadTLS() error {
-	loaded := mtls.OriginOf(f.node.c.TLS)
-	if loaded == nil {
-		return nil
+// verifyRenewal is the certfile.Rule for the files of [LoadTLS].
+func (n *Node) verifyRenewal(inUse, next *certfile.Set) error {
+	// Open refuses the certificate of another member, which is worse than one that is only invalid.
+	if err := checkIdentifies(next.Pair, raft.ServerID(n.c.ID)); err != nil {
+		return err
 	}
 
 	const anyHost = "" // members know each other by their IDs
-	next, filesErr := loaded.Reread(anyHost, len(f.node.servers()) > 1)
-	if next == nil {
-		return filesErr
-	}
+	return mtls.VerifyRenewal(inUse, next, anyHost, len(n.servers()) > 1)
+}
 
-	// Open refuses the certificate of another member, which is worse than one that is only invalid.
-	_, openErr := newIdentity(raft.ServerID(f.node.c.ID), next, f.node.authorise)
-	return cmp.Or(openErr, filesErr)
+// GetCertificate returns the certificate that this member now presents to the others. Use it in a tls.Config for your
+// clients, if they get the same certificate, so that a renewal reaches them too.
+func (n *Node) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	config := n.port.identity.current()
+	if len(config.Certificates) == 0 {
+		return config.GetCertificate(hello)
+	}
+	return &config.Certificates[0], nil
 }

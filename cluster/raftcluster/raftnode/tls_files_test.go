@@ -1,6 +1,8 @@
 package raftnode_test
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"os"
 	"path/filepath"
@@ -8,7 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
-	"github.com/leaderlast/leaderlast/internal/mtls"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 )
 
 func TestNodeRereadsItsTLSFiles(t *testing.T) {
@@ -32,6 +34,7 @@ func TestNodeRereadsItsTLSFiles(t *testing.T) {
 	m := prepare(t, func(c *raftnode.Config) { c.TLS = loaded.Clone() }, "a", "b").members[0]
 	m.start()
 
+	var accepted tls.Certificate
 	for _, test := range []struct {
 		name                string
 		change              func() error
@@ -45,9 +48,30 @@ func TestNodeRereadsItsTLSFiles(t *testing.T) {
 		if err := test.change(); err != nil {
 			t.Fatal(err)
 		}
-		err := m.Membership().RereadTLS()
-		if (err != nil) != test.wantErr || errors.Is(err, mtls.ErrRejected) != test.wantCutOff {
+		err := m.Membership().CertificateSource().Reread()
+		if (err != nil) != test.wantErr || errors.Is(err, certfile.ErrRejected) != test.wantCutOff {
 			t.Errorf("%s: got %v", test.name, err)
 		}
+
+		if !test.wantErr {
+			accepted, err = tls.LoadX509KeyPair(filepath.Join(dir, democerts.CertFile), keyFile)
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		forClients, err := m.GetCertificate(nil)
+		if err != nil || !forClients.Leaf.Equal(accepted.Leaf) || !m.presented().Equal(accepted.Leaf) {
+			t.Errorf("%s: the last accepted certificate is not in use: %v", test.name, err)
+		}
 	}
+}
+
+// presented returns the certificate that m presents on a new connection.
+func (m *member) presented() *x509.Certificate {
+	conn, err := tls.Dial("tcp", m.listener.Addr().String(), &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		m.site.t.Fatal(err)
+	}
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0]
 }

@@ -1,4 +1,4 @@
-// Package certtest tests hooks that verify a member's certificate files.
+// Package certtest issues certificates for tests, and tests hooks that verify their files.
 package certtest
 
 import (

@@ -52,11 +52,12 @@ var table = []row{
 	// The raft backend. Only these packages and the examples import raft.
 	{Package: "cluster/raftcluster",
 		Ours: []string{"cluster", "tracking", "internal/wait", "internal/replica", "internal/mtls",
-			"internal/backend", "cluster/raftcluster/internal/slowlink"},
+			"internal/backend", "internal/certfile", "cluster/raftcluster/internal/slowlink"},
 		Others: []string{raft}},
 	{Package: "cluster/raftcluster/internal/slowlink", Others: []string{raft}},
 	{Package: "cluster/raftcluster/raftnode",
-		Ours:   []string{"cluster", "cluster/raftcluster", "internal/replica", "internal/mtls", "cluster/raftcluster/internal/slowlink"},
+		Ours: []string{"cluster", "cluster/raftcluster", "internal/replica", "internal/mtls", "internal/certfile",
+			"cluster/raftcluster/internal/slowlink"},
 		Others: []string{raft, raftBolt, bbolt, hclog}},
 	{Package: "cluster/raftcluster/raftnode/democerts", Ours: []string{"cluster/raftcluster/raftnode", "internal/localca"},
 		Others: []string{raft}},
@@ -79,7 +80,7 @@ var table = []row{
 			"internal/lameduck", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi",
 			"internal/cutoff", "internal/traffic", "upgrade/upgradecmd", "internal/linger", "internal/durable",
 			"internal/secret", "internal/features", "internal/mtls", "internal/socketcontrol", "internal/backend",
-			"internal/deferred"},
+			"internal/deferred", "internal/certfile"},
 		Others: []string{hclog, cobra}},
 
 	{Package: "upgrade/internal/run/autoupdate/...", Engine: []string{"machine/precheck", "member/events",
@@ -206,7 +207,8 @@ var table = []row{
 
 	// The public packages around the engine.
 	{Package: "upgrade/restart", Ours: []string{"internal/..."}, Others: []string{hclog, shellquote, xsys}},
-	{Package: "upgrade/metrics", Engine: []string{"state/situation"}, Ours: []string{"tracking", "upgrade"},
+	{Package: "upgrade/metrics", Engine: []string{"state/situation"},
+		Ours:   []string{"tracking", "upgrade", "internal/certfile"},
 		Others: []string{prometheus}},
 	{Package: "upgrade/notify", Engine: []string{"state/situation"}, Ours: []string{"tracking", "upgrade"}},
 	{Package: "upgrade/httpapi/internal/page"},
@@ -218,7 +220,8 @@ var table = []row{
 	{Package: "upgrade/datacopy", Engine: []string{"machine/datafiles"},
 		Ours: []string{"internal/cutoff", "upgrade"}, Others: []string{hclog}},
 	{Package: "upgrade/httpserver", Engine: []string{"service"}, Ours: []string{"tracking", "internal/certfile",
-		"internal/backend", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi", "internal/runstate"},
+		"internal/backend", "upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/httpapi", "internal/runstate",
+		"internal/cutoff"},
 		Others: []string{hclog, cobra}},
 	{Package: "upgrade/daemon", Engine: []string{"service"},
 		Ours: []string{"upgrade", "upgrade/datacopy", "upgrade/restart", "upgrade/upgradecmd", "internal/cutoff",
@@ -263,7 +266,7 @@ var table = []row{
 
 	{Package: "internal/testsupport/metricstest", Others: []string{prometheus}},
 	{Package: "internal/testsupport/servertest", Ours: []string{"archive", "internal/..."}},
-	{Package: "internal/backend", Ours: []string{"cluster", "tracking"}},
+	{Package: "internal/backend", Ours: []string{"cluster", "tracking", "internal/certfile"}},
 	{Package: "internal/runstate", Ours: []string{"tracking", "internal/extrajson", "internal/oneline"}},
 	{Package: "internal/proccaps", Ours: []string{"capabilities"}, Others: []string{xsys}},
 	{Package: "internal/testsupport/faultstore", Ours: []string{"archive"}},

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/backend"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -28,12 +28,13 @@ func machineWith(t *testing.T, c *Config, filesErr error) precheck.Machine {
 func TestFilesBeforeReboot(t *testing.T) {
 	for name, tc := range map[string]struct {
 		filesErr   error
+		tlsErr     error
 		damagedKey bool
 		wantErr    string
 	}{
 		"good files":          {},
 		"mismatched key":      {filesErr: errors.New("the key does not match"), wantErr: "does not match"},
-		"expired certificate": {filesErr: fmt.Errorf("%w: expired", mtls.ErrRejected), wantErr: "expired"},
+		"expired certificate": {tlsErr: fmt.Errorf("%w: expired", certfile.ErrRejected), wantErr: "expired"},
 		"stores in memory":    {filesErr: backend.ErrVolatile, wantErr: "would erase"},
 		"damaged release key": {damagedKey: true, wantErr: "key.pub"},
 	} {
@@ -42,6 +43,7 @@ func TestFilesBeforeReboot(t *testing.T) {
 			c := memberWithKeys(t)
 			c.Upgrade.Restart.Check = func(context.Context, string) error { return errors.New("no supervisor") }
 			machine := machineWith(t, c, tc.filesErr)
+			machine.Certificates = filesWith(t, tc.tlsErr)
 			if tc.damagedKey {
 				noError(t, os.WriteFile(c.Keys[0], []byte("damaged"), 0o600))
 			}

@@ -11,15 +11,13 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/backend"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
-	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // addStartupChecks extends u.Restart.Check to reread the files that a start needs: the keys, the upgrade directory, and
-// those that the functions in more read, such as a certificate. A problem with them would stop both the next binary and
-// a rollback.
+// those that the functions in more read. A problem with them would stop both the next binary and a rollback.
 func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() error) {
 	keySources := withAbsoluteKeyFiles(c.Keys)
 
@@ -66,7 +64,7 @@ type startupCheck struct {
 // run implements restart.Method.Check for the binary at path.
 func (s *startupCheck) run(ctx context.Context, path string) error {
 	filesErr := s.rereadFiles(ctx, path)
-	startsAnyway := errors.Is(filesErr, mtls.ErrRejected) || errors.Is(filesErr, backend.ErrVolatile)
+	startsAnyway := errors.Is(filesErr, backend.ErrVolatile)
 	if filesErr != nil && !startsAnyway {
 		return unstartable{fmt.Errorf("the next start would fail: %w", filesErr)}
 	}
@@ -77,8 +75,7 @@ func (s *startupCheck) run(ctx context.Context, path string) error {
 		}
 	}
 
-	// An invalid certificate and stores in memory do not block a rollback, so they come last, where they cannot hide a
-	// failure that does.
+	// Stores in memory do not block a rollback, so they come last, where they cannot hide a failure that does.
 	if filesErr != nil {
 		return unstartable{filesErr}
 	}
@@ -182,7 +179,7 @@ func Absolute(path string) string {
 }
 
 // An unstartable is an error of restart.Method.Check which means that the next start would fail, or would find
-// an invalid certificate or no data.
+// no data.
 type unstartable struct{ error }
 
 func (e unstartable) Unwrap() error { return e.error }

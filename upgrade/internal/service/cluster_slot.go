@@ -46,6 +46,7 @@ func (cs *ClusterSlot) Attach(c *Config, app *App) error {
 		// The backend's state machine may use the stores that the application's hook closes.
 		c.Upgrade.Stop = stopInOrder(cs.stop, c.Upgrade.Stop)
 	}
+	c.Started.UseCertificates(cs.slot.Certificates)
 	if cs.slot.Reread != nil {
 		app.Rereads = append(app.Rereads, cs.slot.Reread)
 	}

@@ -7,9 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/mtls"
+	"github.com/leaderlast/leaderlast/internal/certfile"
+	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -60,8 +63,22 @@ func TestEmptyClusterSlotStopsTheServer(t *testing.T) {
 	}
 }
 
+// filesWith returns certificates whose files are unusable because of fault.
+func filesWith(t *testing.T, fault error) *certfile.Group {
+	files := certtest.FilesIn(t.TempDir())
+	certtest.NewAuthority(t, time.Hour).Issue(files)
+	set, err := files.Load()
+	noError(t, err)
+
+	source := certfile.SourceOf(set.Config())
+	source.Watch(t.Context(), func(_, _ *certfile.Set) error { return fault }, cutoff.Log(config(t).Upgrade.Logger))
+	group := new(certfile.Group)
+	group.Add(source)
+	return group
+}
+
 func TestCertificateFilesAndRollbacks(t *testing.T) {
-	rejected := fmt.Errorf("%w: expired", mtls.ErrRejected)
+	rejected := fmt.Errorf("%w: expired", certfile.ErrRejected)
 	unreadable := errors.New("the key does not match")
 
 	for name, tc := range map[string]struct {
@@ -82,12 +99,14 @@ func TestCertificateFilesAndRollbacks(t *testing.T) {
 			c.Upgrade.Restart.Check = func(context.Context, string) error { return tc.methodErr }
 			engine, err := new(Service).engineConfig(c, "", c.Dir)
 			noError(t, err)
-			c.addStartupChecks(&engine, c.Dir, []func() error{func() error { return tc.filesErr }})
+			c.addStartupChecks(&engine, c.Dir, nil)
 
 			machine := precheck.Machine{
 				Program:  binfile.Program{Path: c.Started.Program.Path},
 				Method:   engine.Restart,
 				Rollback: tc.rollback,
+
+				Certificates: filesWith(t, tc.filesErr),
 			}
 			check := machine.RunOne(t.Context(), precheck.Restarts)
 			refused := precheck.Refuse([]api.Check{check}) != nil

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/traffic"
@@ -60,25 +61,34 @@ func (s *Service) servePeers(c *Config, u *upgrade.Config, addr string, given *t
 	}
 
 	config.NextProtos = nil // the application may have set those of another protocol
-	if err := s.listenPeers(c, addr, config); err != nil {
+	source := certfile.SourceOf(given.Clone())
+	if err := s.listenPeers(c, addr, config, source); err != nil {
 		return err
 	}
-	u.PeerClient = peerClient(config)
-	s.peerFiles = mtls.OriginOf(given)
+	u.PeerClient = peerClient(config, source)
+	c.Started.UseCertificates(source)
 	return nil
 }
 
-// rereadPeerFiles checks the TLS files with which this member reaches the others, as far as the library knows them.
-func (r *running) rereadPeerFiles() error {
-	if r.peerFiles != nil {
-		const anyHost, hasPeers = "", true
-		_, err := r.peerFiles.Reread(anyHost, hasPeers)
-		return err
+// rereadPeerFiles has nothing to read, because the engine checks all TLS files.
+func (r *running) rereadPeerFiles() error { return nil }
+
+// peerRenewal returns the certfile.Rule for the port at addr. Other members ask for serverName, unless that is empty.
+func peerRenewal(addr, serverName string) certfile.Rule {
+	const hasPeers = true
+	boundHost, _, _ := net.SplitHostPort(addr)
+
+	return func(inUse, next *certfile.Set) error {
+		// Members may dial another host than the port is bound to, and the certificate in use then lacks the latter.
+		host := serverName
+		if host == "" && inUse.Chain[0].VerifyHostname(boundHost) == nil {
+			host = boundHost
+		}
+		if err := mtls.VerifyRenewal(inUse, next, host, hasPeers); err != nil || host != "" {
+			return err
+		}
+		return certfile.KeepsAHost(inUse, next)
 	}
-	if members, knowsFiles := r.c.Upgrade.Cluster.(mtls.Rereader); knowsFiles {
-		return members.RereadTLS()
-	}
-	return nil
 }
 
 // validatePeerTLS returns an error if config cannot authenticate members, because of a common mistake.
@@ -97,7 +107,7 @@ func validatePeerTLS(config *tls.Config) error {
 }
 
 // listenPeers opens the TLS port for other members on addr, and serves it in the background.
-func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error {
+func (s *Service) listenPeers(c *Config, addr string, config *tls.Config, source *certfile.Source) error {
 	listener, err := c.Sockets.ListenPeers(context.Background(), "tcp", addr)
 	if err != nil {
 		return err
@@ -119,8 +129,11 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 	s.peerServer = server
 	s.peerListener = listener
 
+	serving, stopWatching := context.WithCancel(context.Background())
+	source.Watch(serving, peerRenewal(addr, config.ServerName), log)
 	go func() {
-		err := server.Serve(tls.NewListener(listener, config))
+		defer stopWatching()
+		err := server.Serve(mtls.NewListener(listener, config, source))
 		if !isCleanShutdown(err) && !errors.Is(err, net.ErrClosed) {
 			log.Error("other members can no longer reach this one; restart it", "address", addr, "error", err)
 		}
@@ -202,7 +215,12 @@ func (s *Service) Starting() {
 }
 
 // peerClient returns a client that connects directly, only with TLS, and follows no redirect.
-func peerClient(config *tls.Config) *http.Client {
+func peerClient(config *tls.Config, source *certfile.Source) *http.Client {
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: peerTimeout}, Config: source.Apply(config)}
+		return dialer.DialContext(ctx, network, addr)
+	}
+
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
@@ -212,9 +230,8 @@ func peerClient(config *tls.Config) *http.Client {
 				}
 				return nil, nil
 			},
-			DialContext:         (&net.Dialer{Timeout: peerTimeout}).DialContext,
-			TLSClientConfig:     config.Clone(),
-			TLSHandshakeTimeout: peerTimeout,
+			DialTLSContext:  dial,
+			TLSClientConfig: config.Clone(), // only tells the check of certificates the ServerName
 			// Members are queried while they drain. A new connection then waits for the next binary, whereas a request
 			// on an idle one would be cut, and reported as lost work.
 			DisableKeepAlives: true,

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,7 +22,9 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -93,7 +96,7 @@ func TestServePeersAdmitsOnlyMembers(t *testing.T) {
 		for _, cert := range []tls.Certificate{{}, foreign.Certificates[0]} {
 			other := own.Clone()
 			other.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil }
-			if code, err := status(peerClient(other), m.Addr); err == nil {
+			if code, err := status(peerClient(other, certfile.SourceOf(other)), m.Addr); err == nil {
 				t.Errorf("%s: a client with %d foreign certificates gets %d", name, len(cert.Certificate), code)
 			}
 		}
@@ -158,7 +161,7 @@ func TestPeerClientReachesOnlyMembers(t *testing.T) {
 		t.Cleanup(srv.Close)
 		return srv.Listener.Addr().String()
 	}
-	client, member := peerClient(own), serve(own)
+	client, member := peerClient(own, certfile.SourceOf(own)), serve(own)
 	if code, err := status(client, "https://"+member); code != http.StatusFound {
 		t.Errorf("a redirect: %d, %v", code, err)
 	}
@@ -338,5 +341,45 @@ func TestRestartRereadsThePeersTLSFiles(t *testing.T) {
 	_, err = s.Orchestrator().Restart(t.Context(), api.RestartOptions{})
 	if err == nil || !strings.Contains(err.Error(), keyFile) {
 		t.Errorf("got %v, want a refusal that names the key file", err)
+	}
+}
+
+func TestServePeersFollowsItsFiles(t *testing.T) {
+	ca := certtest.NewAuthority(t, time.Hour)
+	files := certtest.FilesIn(t.TempDir())
+	forAnyLoopback := func(c *x509.Certificate) { c.DNSNames = []string{"localhost"} }
+	ca.Issue(files, forAnyLoopback)
+	certs, err := raftnode.LoadTLS(files.CA, files.Cert, files.Key)
+	noError(t, err)
+	certs.ServerName = "localhost"
+
+	// The member calls itself, so it sees its certificate from both sides.
+	var seen []*x509.Certificate
+	var mu sync.Mutex
+	certs.VerifyConnection = func(state tls.ConnectionState) error {
+		mu.Lock()
+		defer mu.Unlock()
+		seen = append(seen, state.PeerCertificates[0])
+		return nil
+	}
+	c := config(t)
+	s, self := servePeers(t, c, certs)
+	run(t, s, c, func() error { <-t.Context().Done(); return nil })
+
+	renewed := ca.Issue(files, forAnyLoopback)
+	_, err = s.Orchestrator().Check(t.Context(), api.CheckOptions{})
+	noError(t, err)
+	ca.Issue(files)
+	_, err = s.Orchestrator().Restart(t.Context(), api.RestartOptions{})
+	if err == nil || !strings.Contains(err.Error(), "localhost") {
+		t.Errorf("got %v, want a refusal that names the host", err)
+	}
+
+	_, err = status(c.Upgrade.PeerClient, self.Addr)
+	noError(t, err)
+	mu.Lock()
+	defer mu.Unlock()
+	if len(seen) != 2 || !seen[0].Equal(renewed) || !seen[1].Equal(renewed) {
+		t.Errorf("the renewed certificate is not in use on both sides, in %d handshakes", len(seen))
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
@@ -37,7 +36,6 @@ type Service struct {
 	starting     bool
 	peerServer   *http.Server // nil without ServePeers; does not change once starting is set
 	peerListener net.Listener // the listener of peerServer
-	peerFiles    *mtls.Loaded // the TLS files of peerServer; nil if they are unknown
 }
 
 // Peers returns the handler for requests from other members. It responds with 503 until this member serves.

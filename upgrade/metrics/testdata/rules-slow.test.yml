@@ -28,7 +28,7 @@ tests:
     alertname: UpgradeCertificateRunsOut
     exp_alerts:
     - exp_labels: {job: kvd, instance: m1, severity: warning}
-      exp_annotations: {summary: "m1: a certificate needed to rejoin the cluster expires in 13d 23h 0m 0s"}
+      exp_annotations: {summary: "m1: a certificate is overdue for renewal, and the first expires in 13d 23h 0m 0s"}
 - name: the feed and the bake time
   interval: 1h
   input_series:
@@ -61,3 +61,17 @@ tests:
     exp_alerts:
     - exp_labels: {job: kvd, severity: info}
       exp_annotations: {summary: "kvd: a newer release has been available for a week. Next: upgrade available"}
+- name: a certificate that lives for 25 hours, and one that is renewed after 16
+  interval: 1h
+  input_series:
+  - {series: 'leaderlast_certificate_expiry_timestamp_seconds{job="kvd",instance="m1"}', values: '90000x24'}
+  - {series: 'leaderlast_certificate_renewal_due_timestamp_seconds{job="kvd",instance="m1"}', values: '72000x24'}
+  - {series: 'leaderlast_certificate_expiry_timestamp_seconds{job="kvd",instance="m2"}', values: '90000x15 147600x8'}
+  - {series: 'leaderlast_certificate_renewal_due_timestamp_seconds{job="kvd",instance="m2"}', values: '72000x15 129600x8'}
+  alert_rule_test:
+  - {eval_time: 19h, alertname: UpgradeCertificateRunsOut, exp_alerts: []}
+  - eval_time: 21h
+    alertname: UpgradeCertificateRunsOut
+    exp_alerts:
+    - exp_labels: {job: kvd, instance: m1, severity: warning}
+      exp_annotations: {summary: "m1: a certificate is overdue for renewal, and the first expires in 4h 0m 0s"}

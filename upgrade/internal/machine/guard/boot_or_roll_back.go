@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/deferred"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/replica"
@@ -50,6 +51,8 @@ type Started struct {
 	Privileges *Privileges // capabilities at Boot; nil if unknown
 	Gate       Gate
 	Clock      *steady.Clock // for the safety times of this process
+
+	Certificates certfile.Group // of the ports that this process serves
 
 	Start        startup.Start // how the process was started
 	waits        string        // value of WaitsEnv, set by the old process of a hand-over

@@ -65,7 +65,7 @@ func (p Machine) list() []prereq {
 
 		// The restart.
 		{id: Restarts, severity: api.Blocker, skippable: true, title: "The server can be restarted.",
-			why: "the new binary runs only after a restart", run: p.restartMethod},
+			why: "the new binary runs only after a restart", run: p.restartMethodAndTLSFiles},
 		{id: "restart-effects", severity: api.Warning, skippable: true, title: "No side effect of the restart was detected.",
 			why: "a restart cannot stop or pass on every child process, connection, socket and lock", run: p.restartEffects},
 		{id: api.CheckNextStart, severity: api.Blocker, skippable: true, title: "The server reports that it could restart.",

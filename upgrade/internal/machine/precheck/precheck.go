@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/startup"
@@ -67,6 +68,7 @@ type Machine struct {
 	Failed         []journal.FailedBinary // binaries that were rolled back on this machine
 	RollbackDigest archive.Digest         // digest of the previous binary, if it is installed instead of a release
 
+	Certificates   *certfile.Group             // of the server; may be nil
 	Startable      func(context.Context) error // checks whether the application could start again; may be nil
 	StartableCalls *cutoff.Hook                // shared by all copies of the Machine; nil if it is checked only once
 	Privileges     *startup.Privileges         // the privileges of the process at startup; nil if unknown

@@ -12,7 +12,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/backend"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
-	"github.com/leaderlast/leaderlast/internal/mtls"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -44,15 +43,7 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 		return passes("%s", p.Method.Name)
 	}
 
-	// The server would still start with an invalid certificate, so a rollback goes ahead.
-	if errors.Is(err, mtls.ErrRejected) {
-		f := fails("The server would start with an invalid certificate.", err.Error(),
-			"Replace the certificate or its CA file first. The server keeps running meanwhile.", "")
-		f.Warns = p.rollsBack()
-		return f
-	}
-
-	// A rollback goes ahead here too, since the previous binary may keep its stores on disk.
+	// A rollback goes ahead, since the previous binary may keep its stores on disk.
 	if errors.Is(err, backend.ErrVolatile) {
 		f := fails("The server keeps its data only in memory.", err.Error(),
 			"Run the server with raft's log, stable store and snapshots on disk. It keeps running meanwhile.", "")
@@ -87,12 +78,19 @@ func (p Machine) checkMethod(ctx context.Context, acceptable func(error) bool) e
 	if p.rollsBack() {
 		ctx = cutoff.Rollback(ctx)
 	}
-	for try := 1; ; try++ {
-		err := p.Method.Check(ctx, p.Program.Path)
-		if acceptable(err) {
-			return nil
+	return retry(ctx, func() error {
+		if err := p.Method.Check(ctx, p.Program.Path); !acceptable(err) {
+			return err
 		}
-		if try == restartTries || wait.For(ctx, restartPause) != nil {
+		return nil
+	})
+}
+
+// retry calls check until it returns nil, up to restartTries times, and returns its last result.
+func retry(ctx context.Context, check func() error) error {
+	for try := 1; ; try++ {
+		err := check()
+		if err == nil || try == restartTries || wait.For(ctx, restartPause) != nil {
 			return err
 		}
 	}

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// renewBefore returns how long before its expiry c should have been renewed. Automatic renewal happens much earlier,
-// even for a certificate that is valid for an hour.
-func renewBefore(c Certificate) time.Duration { return min(14*24*time.Hour, c.Lifetime()/5) }
+// renewBefore returns how long before its expiry c should have been renewed.
+func renewBefore(c Certificate) time.Duration { return certfile.RenewBefore(c.Lifetime()) }
 
 // DueCertificates starts inspecting the TLS certificates of the healthy members, including this one. The returned
 // function waits for the result, which maps each member's ID to its expiry if renewal is overdue, and otherwise to nil.

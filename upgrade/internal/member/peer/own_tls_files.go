@@ -1,15 +1,11 @@
 package peer
 
 import (
-	"errors"
-	"io/fs"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/mtls"
-	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 )
 
 // Members ask for each other's reports often, and take a slow answer for an outage.
@@ -25,18 +21,17 @@ type ownTLSFiles struct {
 	bad     atomic.Bool
 }
 
-// HasBadTLSFiles reports whether this member, whose membership is own, could not start or rejoin with its TLS files as
-// they are now. If they take long to read, it returns the previous result.
-func (o *Others) HasBadTLSFiles(own cluster.Membership) bool {
-	rereader, knowsFiles := own.(mtls.Rereader)
-	if !knowsFiles {
+// HasBadTLSFiles reports whether this member, whose certificates are own, does not accept its TLS files as they are now.
+// If they take long to read, it returns the previous result.
+func (o *Others) HasBadTLSFiles(own *certfile.Group) bool {
+	if !own.HasFiles() {
 		return false
 	}
 
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		o.tlsFiles.refresh(rereader)
+		o.tlsFiles.refresh(own)
 	}()
 	select {
 	case <-done:
@@ -46,7 +41,7 @@ func (o *Others) HasBadTLSFiles(own cluster.Membership) bool {
 }
 
 // refresh rereads the files, unless that is under way or has just been done.
-func (f *ownTLSFiles) refresh(rereader mtls.Rereader) {
+func (f *ownTLSFiles) refresh(own *certfile.Group) {
 	if !f.reading.TryLock() {
 		return
 	}
@@ -55,12 +50,6 @@ func (f *ownTLSFiles) refresh(rereader mtls.Rereader) {
 		return
 	}
 
-	err := rereader.RereadTLS()
+	f.bad.Store(own.Reread(certfile.LacksDroppedPrivileges) != nil)
 	f.readAt = time.Now()
-
-	// A supervisor gives the next start any privileges that this process has dropped.
-	atStart := startup.Get().Privileges
-	hasDropped := atStart != nil && atStart.UID != startup.CurrentPrivileges().UID
-	mayBeReadable := hasDropped && errors.Is(err, fs.ErrPermission)
-	f.bad.Store(err != nil && !mayBeReadable)
 }

@@ -3,12 +3,16 @@ package rolling_test
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -57,16 +61,33 @@ func TestLaterMemberRefusesTheRestart(t *testing.T) {
 	})
 }
 
-// withBadFiles is a membership whose TLS files are half replaced.
-type withBadFiles struct{ cluster.Membership }
+// withFiles is a membership that knows its TLS files.
+type withFiles struct {
+	cluster.Membership
+	source *certfile.Source
+}
 
-func (withBadFiles) RereadTLS() error { return errors.New("key.pem does not match cert.pem") }
+func (m withFiles) CertificateSource() *certfile.Source { return m.source }
+
+// withoutKey returns the Source of TLS files whose key has been removed since they were loaded.
+func withoutKey(t *testing.T) *certfile.Source {
+	files := certtest.FilesIn(t.TempDir())
+	certtest.NewAuthority(t, 1000*time.Hour).Issue(files)
+	set, err := files.Load()
+	if err := errors.Join(err, os.Remove(files.Key)); err != nil {
+		t.Fatal(err)
+	}
+
+	source := certfile.SourceOf(set.Config())
+	source.Watch(t.Context(), certfile.ForClients, slog.New(slog.DiscardHandler))
+	return source
+}
 
 func TestStatusShowsBadTLSFiles(t *testing.T) {
 	InBubble(t, "on this member and on another", func(t *testing.T) {
 		f, _ := three(t, func(c *Config) {
 			if c.Cluster.Self() == "m2" {
-				c.Cluster = withBadFiles{c.Cluster}
+				c.Cluster = withFiles{c.Cluster, withoutKey(t)}
 			}
 		})
 		time.Sleep(time.Minute)
@@ -79,5 +100,6 @@ func TestStatusShowsBadTLSFiles(t *testing.T) {
 				t.Errorf("%s reports %+v", asked, troubles)
 			}
 		}
+		wantRefusal(t, f.At("m2").Drain(f.Ctx, api.DrainOptions{}), reasons.PrerequisiteFailed, "key.pem")
 	})
 }
