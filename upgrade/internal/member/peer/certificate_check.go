@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -64,6 +65,49 @@ func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member
 	}
 	all.Wait()
 	return slices.DeleteFunc(checks, func(k api.Check) bool { return k.ID == "" })
+}
+
+// RefuseIfCutOff returns a refusal if one of the members that restart could not connect to another one afterwards,
+// because that presents a certificate which is rejected. Open connections hide this, since only a handshake verifies a
+// certificate. A member may restart despite its own certificate, as it then loads another.
+func (o *Others) RefuseIfCutOff(ctx context.Context, members []cluster.Member, restarts func(id string) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	rejections := make([]error, len(members))
+	var all sync.WaitGroup
+	for i, m := range members {
+		all.Go(func() {
+			c, _ := o.client.Certificate(ctx, m, 0) // other checks report a member that does not answer
+
+			// The others may trust a CA that this member does not, but none accepts an expired certificate.
+			if string(m.ID) != o.self || c.Until.Before(time.Now()) {
+				rejections[i] = c.rejected
+			}
+		})
+	}
+	all.Wait()
+
+	for i, rejection := range rejections {
+		id := string(members[i].ID)
+		anotherRestarts := func(m cluster.Member) bool { return string(m.ID) != id && restarts(string(m.ID)) }
+		if rejection != nil && slices.ContainsFunc(members, anotherRestarts) {
+			return refuseRejectedCertificate(id, rejection)
+		}
+	}
+	return nil
+}
+
+// refuseRejectedCertificate returns the refusal to restart other members while member presents a rejected certificate.
+func refuseRejectedCertificate(member string, rejection error) *api.Refusal {
+	return &api.Refusal{
+		Kind:   api.NotReady,
+		Reason: reasons.PrerequisiteFailed,
+		Member: member,
+		Message: "a member that restarts could not connect to " + member + ", whose certificate in use is rejected: " +
+			rejection.Error(),
+		Remedy: "renew it; if " + member + " reads its files only at its start, restart it first, alone or through " +
+			"its supervisor; or use --skip-check " + api.CheckCertificate,
+	}
 }
 
 // certificateCheck checks that the certificate c of member is trusted, is not overdue for renewal, and lasts through a

@@ -47,3 +47,27 @@ func TestCertificateCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestRefuseIfCutOff(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		self, restarts string
+		until          time.Time // of the certificate of m3
+		wantRefused    bool
+	}{
+		"valid":                      {self: "m1", restarts: "m1 m3", until: now.Add(time.Hour)},
+		"expired":                    {self: "m1", restarts: "m1", until: now.Add(-time.Hour), wantRefused: true},
+		"expired, and all restart":   {self: "m1", restarts: "m1 m3", until: now.Add(-time.Hour), wantRefused: true},
+		"expired on the one asked":   {self: "m3", restarts: "m1", until: now.Add(-time.Hour), wantRefused: true},
+		"expired, and only it restarts": {self: "m1", restarts: "m3", until: now.Add(-time.Hour)},
+	} {
+		srv, client := certified(t, now.Add(-24*time.Hour), c.until)
+		others := peer.NewOthers(c.self, peer.NewClient(client, ""), nil, nil)
+		members := []cluster.Member{{ID: "m1"}, {ID: "m3", Addr: srv.URL}}
+
+		err := others.RefuseIfCutOff(t.Context(), members, func(id string) bool { return strings.Contains(c.restarts, id) })
+		if (err != nil) != c.wantRefused {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -74,6 +74,10 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 		return err
 	}
 
+	if err := r.checkCertificatesInUse(ctx, v, want); err != nil {
+		return err
+	}
+
 	if want.Drain { // it concerns one member, which checks itself in its turn
 		return nil
 	}
@@ -83,6 +87,16 @@ func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *trac
 	}
 	return &api.Refusal{Kind: no.Kind, Reason: no.Reason, Member: member, Checks: no.Checks,
 		Message: no.Message + r.describeHolders(ctx, *v, no.File, member), Remedy: no.Remedy}
+}
+
+// checkCertificatesInUse returns a refusal if a member of the restart want could not connect to the others afterwards.
+func (r *Restarter) checkCertificatesInUse(ctx context.Context, v *decide.View, want *tracking.Restart) error {
+	usesTLS := !r.c.Started.Certificates.Expiry().At.IsZero()
+	if !usesTLS || v.Fleet || slices.Contains(want.Overrides, api.CheckCertificate) {
+		return nil
+	}
+	restarts := func(id string) bool { return situation.RestartsMember(want.Named, id) }
+	return r.c.Peers.RefuseIfCutOff(ctx, v.Members, restarts)
 }
 
 // Objection returns why this member could not start again in the restart want, which another member is about to begin.
