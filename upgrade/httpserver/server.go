@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/internal/backend"
-	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -168,7 +167,8 @@ func (s *Server) ListenAndServe(srv *http.Server) error {
 }
 
 // ListenAndServeTLS is like [Server.ListenAndServe], but serves HTTPS. The file names may be empty if srv.TLSConfig has
-// a certificate.
+// a certificate. Renewed files take effect within seconds. A pair that is half replaced, is not valid now, or is for
+// other hosts is not used, and refuses upgrades, restarts and drains.
 func (s *Server) ListenAndServeTLS(srv *http.Server, certFile, keyFile string) error {
 	return s.listen(cmp.Or(srv.Addr, ":https"), func(ctx context.Context, l net.Listener) error {
 		return s.ServeTLS(ctx, srv, l, certFile, keyFile)
@@ -205,35 +205,14 @@ func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener,
 		return err
 	}
 
-	var rereads []func() error
-	if certFile != "" || keyFile != "" {
-		pair, err := certfile.Pair(certFile, keyFile)
-		if err != nil {
-			return fmt.Errorf("httpserver: %w", err)
-		}
-		config := &tls.Config{}
-		if srv.TLSConfig != nil {
-			config = srv.TLSConfig.Clone()
-		}
-		config.Certificates = []tls.Certificate{pair}
-		srv.TLSConfig = config
-
-		rereads = append(rereads, rereadOfCertificate(certFile, keyFile))
+	watching, stopWatching := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopWatching()
+	if err := s.useCertificate(watching, srv, certFile, keyFile); err != nil {
+		return err
 	}
 
 	accept := func() error { return srv.ServeTLS(l, "", "") } // the certificate is in srv.TLSConfig
-	return s.serve(ctx, srv, accept, "https://"+hostOf(l), rereads...)
-}
-
-// rereadOfCertificate returns a function that checks, before a restart, that the next start could still load the
-// certificate and its key.
-func rereadOfCertificate(certFile, keyFile string) func() error {
-	certPath := service.Absolute(certFile)
-	keyPath := service.Absolute(keyFile)
-	return func() error {
-		_, err := certfile.Pair(certPath, keyPath)
-		return err
-	}
+	return s.serve(ctx, srv, accept, "https://"+hostOf(l))
 }
 
 // hostOf returns the host and port of l for a URL. It uses localhost if l has no specific IP address.
@@ -255,10 +234,8 @@ func (s *Server) ensureBooted() error {
 	return s.Boot()
 }
 
-// serve adds the API and the health route to srv, and runs the engine while accept serves clients. The functions in
-// rereads run before a restart, to check that the next start could read the caller's files.
-func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error, url string,
-	rereads ...func() error) error {
+// serve adds the API and the health route to srv, and runs the engine while accept serves clients.
+func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error, url string) error {
 	if err := s.ensureBooted(); err != nil {
 		return err
 	}
@@ -307,7 +284,6 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 
 	app := service.App{
 		URL:      url,
-		Rereads:  rereads,
 		Mount:    addRoutes,
 		Servers:  []func() error{serveClients},
 		Shutdown: shutdown,

@@ -160,7 +160,7 @@ func (r *running) prepare(ctx context.Context) error {
 // wrapper encloses the earlier ones.
 func (r *running) wrapHooks(engine *upgrade.Config) {
 	c := r.c
-	c.addStartupChecks(engine, r.dir, append(r.app.Rereads, r.rereadPeerFiles))
+	c.addStartupChecks(engine, r.dir, r.app.Rereads)
 	if r.hasHealthRoute.Load() {
 		r.warnBeforeDrain(c, engine)
 	}

@@ -70,9 +70,6 @@ func (s *Service) servePeers(c *Config, u *upgrade.Config, addr string, given *t
 	return nil
 }
 
-// rereadPeerFiles has nothing to read, because the engine checks all TLS files.
-func (r *running) rereadPeerFiles() error { return nil }
-
 // peerRenewal returns the certfile.Rule for the port at addr. Other members ask for serverName, unless that is empty.
 func peerRenewal(addr, serverName string) certfile.Rule {
 	const hasPeers = true
