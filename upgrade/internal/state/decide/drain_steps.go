@@ -40,8 +40,6 @@ func (v *View) ownDrain(t tracking.Turn) Step {
 		return v.stayDrained()
 	case restarted:
 		return v.afterRestart(t)
-	case v.Holder() != "" && v.Local.Restart.DrainedFor == "":
-		return Step{Do: ActRestartAsk} // this process follows a crash, and has to leave service too
 	case v.MustTransferLeadership():
 		return v.attemptTransfer(v.reportWait)
 	case t.Attempt > 0:
@@ -63,8 +61,17 @@ func (v *View) crashedWhileDrained(t tracking.Turn) bool {
 	return known && !leaving.Stopped && leaving.Machine == v.Local.Restart.Machine
 }
 
-// stayDrained returns the step with which the local process takes the place of the drained one, which has crashed.
+// stayDrained returns the next step with which the local process takes the place of the drained one, which has crashed.
+// It leaves service first, because a caller that repeats its request is told yes once the turn names this process.
 func (v *View) stayDrained() Step {
+	local := &v.Local.Restart
+	if local.DrainedFor == "" {
+		return Step{Do: ActRestartAsk}
+	}
+	if local.WarningLeft > 0 {
+		return Step{Wait: local.WarningLeft}
+	}
+
 	step := v.editRestart(func(drain *tracking.Restart) {
 		drain.Turn.OldBoot = v.Boot
 		drain.Turn.Attempt++
