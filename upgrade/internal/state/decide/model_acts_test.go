@@ -15,7 +15,7 @@ func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) 
 	if d.nonce > 0 && w.budget.fail > 0 {
 		lost := w // the swap happens, and its reply does not arrive
 		lost.budget.fail--
-		m.setRun(&lost, d.run, d.own)
+		m.setRun(&lost, d.run, d.writer())
 		emit(event{kind: "asks, and hears of no answer", who: i, by: byOthers}, &lost)
 	}
 
@@ -27,7 +27,7 @@ func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) 
 	if m.variant == "by rpc" {
 		w.orders |= m.newlyGranted(w.run, d.run)
 	}
-	e.bad = m.setRun(&w, d.run, d.own)
+	e.bad = m.setRun(&w, d.run, d.writer())
 	emit(e, &w)
 }
 
@@ -189,17 +189,23 @@ func (m *model) transferLeadership(w world, i int, d pend, e event, emit func(ev
 		return
 	}
 
-	e.to = "stays"
-	emit(e, &stays)
-	if int(w.leader) != i {
-		return
-	}
-
-	if to := memberIndex(d.to); w.healthy(to) && w.in(to) && w.m[to].stall == applies {
+	to := memberIndex(d.to)
+	leads := int(w.leader) == i
+	if leads && w.healthy(to) && w.in(to) && w.m[to].stall == applies {
 		moved := w
 		moved.leader = int8(to)
 		e.to = "moves"
 		emit(e, &moved)
+
+		if m.prompt {
+			return
+		}
+	}
+
+	e.to = "stays"
+	emit(e, &stays)
+	if !leads {
+		return
 	}
 
 	w.leader = -1

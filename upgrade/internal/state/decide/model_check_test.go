@@ -8,12 +8,34 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
+
+// A writer is who writes the run, as far as the invariants and variants tell them apart.
+type writer uint8
+
+const (
+	byMember     writer = iota
+	byOwnTurn           // a member, in a step of its own turn
+	byOperator          // any request but those below
+	byNewRestart        // the request that begins a drain or rolling restart
+	byYes               // the request of a caller that is told yes
+	byCancel            // the cancellation of a drain or rolling restart
+)
+
+// writer returns who writes the run for d.
+func (d *pend) writer() writer {
+	if d.own {
+		return byOwnTurn
+	}
+	return byMember
+}
 
 // setRun applies a successful write of the run, which invalidates the pending writes of others. It returns the violated
 // invariant, if any.
-func (m *model) setRun(w *world, id uint32, own bool) string {
+func (m *model) setRun(w *world, id uint32, by writer) string {
 	before := w.run
+	own := by == byOwnTurn
 	if m.twoKeys() {
 		id = m.merged(before, id, own)
 	}
@@ -30,7 +52,12 @@ func (m *model) setRun(w *world, id uint32, own bool) string {
 			w.ops[k] = operator{who: -1} // the operator rereads the run, and finds nothing to retry
 		}
 	}
-	return m.judge(before, w)
+
+	bad := m.judge(before, w)
+	if m.maintains() {
+		return m.first(bad, m.judgeRestartWrite(w, &m.runs.all[before], by))
+	}
+	return bad
 }
 
 // stale returns what remains of a pending step after the run has changed.
@@ -129,12 +156,17 @@ func (m *model) judgeTurn(w *world, old *runstate.Run, turn *tracking.Turn) stri
 	return ""
 }
 
-// checkFinish checks that every member of a finished run has the target installed, and runs it.
+// checkFinish checks that every member of a finished run has the target installed, and runs it. A fleet lets members
+// catch up later: its own search has the rules for that.
 func (m *model) checkFinish(w *world, run *runstate.Run) string {
+	if m.fleet() {
+		return ""
+	}
+
 	target := m.target(w)
 	for i := range m.n {
 		inPlan := hasBit(w.frozen, i) || slices.Contains(run.Joined, memberName(i)) // otherwise it joined later
-		if !inPlan || !w.in(i) || m.replaced(w, i) {
+		if !inPlan || !w.in(i) || m.replaced(w, i) || m.leftOut(w, i) {
 			continue
 		}
 
@@ -191,7 +223,18 @@ func (m *model) counts(bad string) bool {
 	if bad == "" {
 		return false
 	}
-	return m.only == "" || m.only == invariantOf(bad)
+	if m.only == "" || m.only == invariantOf(bad) {
+		return true
+	}
+	return strings.Contains(m.only, ":") && strings.HasPrefix(bad, m.only)
+}
+
+// first returns the first of these violations that counts, or "".
+func (m *model) first(violations ...string) string {
+	if i := slices.IndexFunc(violations, m.counts); i >= 0 {
+		return violations[i]
+	}
+	return ""
 }
 
 // invariantOf returns the name of the invariant that the message bad begins with.
@@ -209,14 +252,12 @@ func (m *model) breaks(w *world) string {
 		}
 	}
 
-	if down > m.plan.Rules.MaxUnavailable {
+	// The members of a fleet also catch up without a turn, which invariant 37 limits.
+	if down > m.plan.Rules.MaxUnavailable && !m.fleet() {
 		return fmt.Sprintf("1: %d members are down by our own hand", down)
 	}
 
-	if bad := m.lastOldVoter(w); bad != "" {
-		return bad
-	}
-	return m.breaksInWait(w)
+	return m.first(m.lastOldVoter(w), m.breaksInWait(w), m.breaksInMaintenance(w))
 }
 
 // kind classifies w for the liveness checks.
@@ -224,7 +265,7 @@ func (m *model) kind(w *world) liveKind {
 	run := &m.runs.all[w.run]
 
 	// A cluster that has shrunk to two voters waits for a third, or for the operator.
-	shrunk := m.n > 2 && m.voters(w) == 2
+	shrunk := m.n > 2 && m.voters(w) == 2 && !m.fleet()
 	k := liveKind{
 		ended:    m.hasEnded(w),
 		finished: run.Status == tracking.Finished,
@@ -241,14 +282,15 @@ func (m *model) kind(w *world) liveKind {
 	}
 
 	m.roleKind(w, &k)
+	m.maintenanceKind(w, &k)
 	return k
 }
 
-// hasEnded reports whether the run has ended, and neither its removal nor a queued rollback is due.
+// hasEnded reports whether the run has ended or not begun, and neither its removal nor a queued rollback is due.
 func (m *model) hasEnded(w *world) bool {
 	run := &m.runs.all[w.run]
 	switch run.Status {
-	case tracking.Finished:
+	case tracking.Staged, tracking.Finished:
 		return true
 	case tracking.None:
 		return !run.GoesBack() || !m.anyNew(w)
@@ -371,6 +413,22 @@ func (m *model) describeRun(id uint32) string {
 
 	if r.Waiting != nil {
 		s += ", waits"
+	}
+	return s + describeRestart(r.Restart)
+}
+
+// describeRestart summarizes a drain or rolling restart for a trace. r may be nil.
+func describeRestart(r *tracking.Restart) string {
+	if r == nil {
+		return ""
+	}
+
+	s := fmt.Sprintf("; %s %s %s", situation.RestartKind(r), r.Status, r.Wish)
+	if r.Turn != nil {
+		s += fmt.Sprintf(", %s %s", r.Turn.Member, r.Turn.State)
+	}
+	if r.Waiting != nil {
+		s += ", waits: " + r.Waiting.Reason
 	}
 	return s
 }

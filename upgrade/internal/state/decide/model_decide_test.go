@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"slices"
+
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -13,11 +15,12 @@ const (
 	budgetOver                        // the awaited member has timed out, and every lease has expired
 	minHealthyOver                    // MinHealthy is over, and so is limits.LeaderReportWait
 	justNow                           // the awaited member has only just become unreachable
+	restartOver                       // every limit of the rolling restart or drain has expired
 
 	// The higher bits hold the number of leadership transfers that the process has tried, which selects the next
 	// successor. The world does not count them, so any number is possible. That is a superset of the real behavior, so
 	// safety carries over. A failed try leads from each number to the next, so reachability carries over too.
-	tryShift = 4
+	tryShift = 5
 )
 
 // memoKey is everything that a view is made of.
@@ -40,6 +43,9 @@ type memoKey struct {
 	stalls   [modelMax]uint8
 	watches  [modelMax]watchState
 	marks    [modelMax]marks
+	upkeep   upkeepProcess
+	busy     bool
+	bins     [modelMax]uint8 // in maintenance, where members are asked for their versions
 }
 
 // A nextKey holds the inputs that determine the run after an action.
@@ -79,6 +85,9 @@ type decision struct {
 	accepts int   // member that is accepted, plus one
 	ends    bool  // marks the run as finished
 	idle    bool  // writes the run as it is
+
+	inRestart bool   // grants and permits are of a rolling restart or drain
+	flaw      string // the invariant that the step breaks, if that shows without the world
 }
 
 // decide returns what member i of w would do.
@@ -90,6 +99,7 @@ func (m *model) decide(w *world, i int, c choice) decision {
 
 	v := m.view(w, i, c)
 	step := m.confirmed(w, v)
+	flaw := checkRollbackWait(&v, &step)
 	if step.Do == ActSwap && v.Changes(step.Run) && m.runs.id(canonRun(step.Run)) == w.run {
 		// It writes a wait that the model does not keep. That must not hide the step after it.
 		v.Run.Waiting = step.Run.Waiting
@@ -97,6 +107,7 @@ func (m *model) decide(w *world, i int, c choice) decision {
 	}
 
 	d := m.interpret(w, i, v, step)
+	d.flaw = m.first(d.flaw, flaw)
 	m.memo[key] = d
 	return d
 }
@@ -122,6 +133,8 @@ func (m *model) memoKeyOf(w *world, i int, c choice) memoKey {
 		unsettle: m.variant != "" && p.phase >= atClaimed,
 		trial:    p.trial,
 		checked:  p.trial && p.checked == m.runOf(w)+1,
+		upkeep:   p.upkeep.upkeepProcess,
+		busy:     w.busy && i == busyMember,
 	}
 
 	for k := range m.n {
@@ -129,6 +142,9 @@ func (m *model) memoKeyOf(w *world, i int, c choice) memoKey {
 		key.stalls[k] = w.m[k].stall
 		key.watches[k] = w.m[k].watch
 		key.marks[k] = w.m[k].marks
+		if m.maintains() {
+			key.bins[k] = w.m[k].bin
+		}
 	}
 	return key
 }
@@ -143,6 +159,16 @@ func (m *model) interpret(w *world, i int, v View, step Step) decision {
 		return decision{}
 	case ActSwap:
 		return m.interpretSwap(w, &v, step.Run)
+	case ActRestartSwap:
+		return m.interpretRestartSwap(w, &v, step.Run)
+	case ActRestartAsk:
+		pending.drain = v.Run.Restart.Drain
+	case ActCatchUp:
+		if m.misled(v).PermitCatchUp() != nil {
+			return decision{}
+		}
+		pending.installs = uint8(slices.Index(modelDigest, v.Run.Fleet.Target.Version))
+		d.leaves = i + 1
 	case ActReport, ActCheck, ActWritePlan:
 		pending = m.pendingReport(w, i, &v, step.Do)
 	case ActPrepare, ActRequestRestart, ActInstallAndRestart:
@@ -171,6 +197,9 @@ func (m *model) interpretSwap(w *world, v *View, next runstate.Run) decision {
 	queuesRollback := next.GoesBack() && !v.Run.GoesBack() && next.ID == v.Run.ID
 	if queuesRollback {
 		next.Back.Run = rollbackAfter(next.ID) // the model knows a rollback by its name
+	}
+	if !slices.Contains(runNames[:], next.ID) { // the holder repeats a rollback
+		next.ID = rollbackAfter(v.Run.ID)
 	}
 
 	pending := pend{do: ActSwap, fresh: true, run: m.runs.id(canonRun(next))}

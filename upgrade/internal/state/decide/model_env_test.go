@@ -6,7 +6,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // restart makes the final check before a restart, and then ends the process.
@@ -46,6 +45,10 @@ func (m *model) mustNotExit(w *world, i int) bool {
 		return false
 	}
 
+	if m.fleet() { // its leader does not wait for a successor
+		return m.othersUp(w, i) > 0
+	}
+
 	// A leader that cannot transfer leadership restarts once all others are done.
 	return !m.fixed || !m.othersThere(w, i)
 }
@@ -82,7 +85,9 @@ func (m *model) exitProcess(w *world, i int, at uint8) {
 		returned: p.returned,
 		watch:    p.watch,
 		marks:    p.marks &^ inMemory,
+		upkeep:   p.upkeep,
 	}
+	p.upkeep.upkeepProcess = upkeepProcess{}
 
 	// The requests that the process was serving end with it.
 	for k := range w.ops {
@@ -103,6 +108,9 @@ func (m *model) lost(w *world) bool {
 		if w.healthy(k) && w.in(k) {
 			up++
 		}
+	}
+	if m.fleet() {
+		return up == 0
 	}
 	return !m.fixed && up < m.voters(w)/2+1
 }
@@ -145,7 +153,7 @@ func (m *model) crash(w world, i int, emit func(event, *world)) {
 
 // boot starts the installed binary.
 func (m *model) boot(w world, i int, emit func(event, *world)) {
-	e := event{kind: "boots", who: i}
+	e := event{kind: "boots", who: i, by: byMachine}
 	p := &w.m[i]
 	if p.file == partialBinary {
 		e.bad = "5: what lies at the path is not whole"
@@ -154,6 +162,7 @@ func (m *model) boot(w world, i int, emit func(event, *world)) {
 	p.at = isUp
 	p.bin = p.file
 	m.ageProcesses(&w, i)
+	m.startsInMaintenance(&w, i)
 	if m.fixed && i == 0 {
 		w.leader = 0
 	}
@@ -168,7 +177,9 @@ func (m *model) boot(w world, i int, emit func(event, *world)) {
 
 // ageProcesses increases the age in every reference to the earlier processes of member i.
 func (m *model) ageProcesses(w *world, i int) {
-	w.run = m.older(i, agedRuns, w.run, func(id uint32) uint32 { return m.runs.id(olderRun(m.runs.all[id], i)) })
+	w.run = m.older(i, agedRuns, w.run, func(id uint32) uint32 {
+		return m.runs.id(olderRun(m.runs.all[id], i, m.oldestAge()))
+	})
 	w.m[i].report = m.olderReport(i, w.m[i].report)
 
 	for k := range m.n {
@@ -181,9 +192,9 @@ func (m *model) ageProcesses(w *world, i int) {
 func (m *model) olderReport(i int, id uint32) uint32 {
 	return m.older(i, agedReports, id, func(id uint32) uint32 {
 		r := m.reports.all[id]
-		r.boot++
+		r.boot = min(r.boot+1, m.oldestAge())
 		if r.rejoin.id > 0 {
-			r.rejoin.boot++
+			r.rejoin.boot = min(r.rejoin.boot+1, m.oldestAge())
 		}
 		return m.reports.id(r)
 	})
@@ -205,7 +216,7 @@ func (m *model) olderPend(i int, id uint32) uint32 {
 	return m.older(i, agedPends, id, func(id uint32) uint32 {
 		d := m.pends.all[id]
 		if d.do == ActSwap || d.run != 0 {
-			d.run = m.runs.id(olderRun(m.runs.all[d.run], i))
+			d.run = m.runs.id(olderRun(m.runs.all[d.run], i, m.oldestAge()))
 		}
 		return m.pends.id(d)
 	})
@@ -245,6 +256,10 @@ func (m *model) environment(w world, emit func(event, *world)) {
 		}
 	}
 
+	if m.maintains() {
+		m.maintenance(&w, emit)
+	}
+
 	// The remaining events need a leader.
 	if w.leader < 0 {
 		return
@@ -259,7 +274,7 @@ func (m *model) environment(w world, emit func(event, *world)) {
 
 // elections emits member i becoming the leader without a transfer.
 func (m *model) elections(w *world, i int, emit func(event, *world)) {
-	if m.fixed || int(w.leader) == i || w.m[i].stall != applies {
+	if m.fixed || int(w.leader) == i || w.m[i].stall != applies || m.hasTwinBefore(i) {
 		return
 	}
 
@@ -274,10 +289,21 @@ func (m *model) elections(w *world, i int, emit func(event, *world)) {
 	}
 }
 
-// cancels emits an operator cancelling a run in progress, or removing one that has ended.
+// cancels emits an operator cancelling a drain, a rolling restart or a run in progress, or removing a run that has
+// ended.
 func (m *model) cancels(w *world, emit func(event, *world)) {
+	if w.budget.cancel == 0 {
+		return
+	}
+
 	run := &m.runs.all[w.run]
-	if w.budget.cancel == 0 || run.Wish == tracking.Cancel {
+	if run.Restart.InProgress() {
+		a := m.submit(*w, m.firstUpExcept(w, nobody), request{kind: asksCancel}, emit)
+		if a.writes {
+			return
+		}
+	}
+	if run.Wish == tracking.Cancel {
 		return
 	}
 
@@ -291,9 +317,14 @@ func (m *model) cancels(w *world, emit func(event, *world)) {
 			return v.Run
 		})
 	case tracking.Failed, tracking.Finished:
+		if m.prompt {
+			return
+		}
 		e.kind = "operator unstages"
 		written = m.next(nextKey{what: "unstage", run: w.run, who: -1}, func(v View) runstate.Run {
-			return v.Tombstone("").Run
+			removed := v.Tombstone("").Run
+			removed.Restart = nil
+			return removed
 		})
 	default:
 		return
@@ -301,7 +332,7 @@ func (m *model) cancels(w *world, emit func(event, *world)) {
 
 	next := *w
 	next.budget.cancel--
-	e.bad = m.setRun(&next, written, false)
+	e.bad = m.setRun(&next, written, byOperator)
 	emit(e, &next)
 }
 
@@ -327,7 +358,7 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 		if err != nil {
 			e.bad = "16: " + err.Error()
 		} else {
-			e.bad = m.setRun(&next, m.runs.id(canonRun(then)), false)
+			e.bad = m.setRun(&next, m.runs.id(canonRun(then)), byOperator)
 			if then.Back.To != modelDigest[oldBinary] {
 				e.bad = fmt.Sprintf("16: a rollback is to go to %q, which did not run on all members", then.Back.To)
 			}
@@ -414,11 +445,11 @@ func (m *model) pauses(w world, emit func(event, *world)) {
 		v.Run.PausedAt = time.Time{}
 		return v.Run
 	})
-	e.bad = m.setRun(&w, written, false)
+	e.bad = m.setRun(&w, written, byOperator)
 	emit(e, &w)
 }
 
-// operators emits retries and rollbacks. An operator reads the run, and later starts another one if the run is
+// operators emits starts, retries and rollbacks. An operator reads the run, and later starts another one if the run is
 // unchanged.
 func (m *model) operators(w *world, emit func(event, *world)) {
 	run := &m.runs.all[w.run]
@@ -432,21 +463,28 @@ func (m *model) operators(w *world, emit func(event, *world)) {
 		}
 	}
 
-	// Another operator reads a run that has ended, at any member that would accept the request.
-	if run.Wish == tracking.Cancel || !ended(run.Status) {
+	// Another operator reads a run that is staged or has ended, at any member that would accept the request.
+	if run.Wish == tracking.Cancel || run.Status == tracking.Working {
 		return
 	}
 	for i := range m.n {
-		if !m.acceptsLaunch(w, i) {
+		if !m.servesLaunches(w, i) {
 			continue
 		}
+		admits := func(kind requestKind) bool { return m.submit(*w, i, request{kind: kind}, emit).begins }
 
-		if w.budget.retry > 0 && run.Status == tracking.Failed {
+		if run.Status == tracking.Staged && admits(asksStart) {
+			next := *w
+			operatorReads(&next, operator{who: int8(i), id: m.runOf(w)}, "is staged", emit)
+		}
+		if w.budget.retry > 0 && run.Status == tracking.Failed && admits(asksRetry) {
 			next := *w
 			next.budget.retry--
 			operatorReads(&next, operator{who: int8(i), id: nextID}, "failed", emit)
 		}
-		if w.budget.back > 0 && run.Kind != tracking.KindRollback && m.anyNew(w) {
+
+		undoable := ended(run.Status) && run.Kind != tracking.KindRollback && m.anyNew(w)
+		if w.budget.back > 0 && undoable && admits(asksRollback) {
 			next := *w
 			next.budget.back--
 			operatorReads(&next, operator{who: int8(i), id: max(nextID, firstBack)}, "is to be undone", emit)
@@ -454,18 +492,12 @@ func (m *model) operators(w *world, emit func(event, *world)) {
 	}
 }
 
-// acceptsLaunch reports whether member i would let an operator start another run.
-func (m *model) acceptsLaunch(w *world, i int) bool {
-	if !w.healthy(i) || !w.in(i) {
-		return false
-	}
-
-	v := m.view(w, i, 0)
-	return v.Startable(Launch{Retry: true, StartOptions: api.StartOptions{AllowOutage: m.outage}}) == nil
-}
-
 // operatorReads adds op to w, and emits that. what describes the run for a trace.
 func operatorReads(w *world, op operator, what string, emit func(event, *world)) {
+	if w.ops[1].who >= 0 && w.ops[0].who >= 0 {
+		return
+	}
+
 	slot := 0
 	if w.ops[0].who >= 0 {
 		slot = 1
@@ -476,7 +508,7 @@ func operatorReads(w *world, op operator, what string, emit func(event, *world))
 	emit(event{kind: kind, who: -1, by: byOthers}, w)
 }
 
-// operatorStarts emits the operator w.ops[k] starting its retry or rollback.
+// operatorStarts emits the operator w.ops[k] starting its run.
 func (m *model) operatorStarts(w *world, k int, emit func(event, *world)) {
 	op := w.ops[k]
 	old := &m.runs.all[w.run]
@@ -492,10 +524,19 @@ func (m *model) operatorStarts(w *world, k int, emit func(event, *world)) {
 		Boot:       old.Boot,
 		Archive:    old.Archive,
 		Ran:        old.Ran,
+		Fleet:      old.Fleet,
+	}
+	if old.Status == tracking.Staged {
+		run.RetryOf = ""
 	}
 
+	// A rollback leaves out the holder of a reservation, and carries that along.
+	v := m.misled(m.view(w, int(op.who), 0)).WithoutHeldRestart()
+	_, launch, _ := v.LeaveOutHolder(Launch{Rollback: true})
+	run.Forgotten = launch.Forget
+	v.CarryReservation(&run)
+
 	if op.id >= firstBack && old.Kind != tracking.KindRollback {
-		v := m.view(w, int(op.who), 0)
 		if m.variant == "no history" {
 			v.Run.Ran = nil
 		}
@@ -512,9 +553,12 @@ func (m *model) operatorStarts(w *world, k int, emit func(event, *world)) {
 	next := *w
 	next.ops[k] = operator{who: -1}
 	next.m[op.who].checked = op.id + 1
+	next.rollbackWaits = false
+	next.rollbackOwed = len(run.Forgotten) > 0
+	next.patchIsBad = false
 
 	e := event{kind: fmt.Sprintf("operator at %s begins R%d", memberName(int(op.who)), op.id), who: -1, by: byOthers}
-	e.bad = m.setRun(&next, m.runs.id(canonRun(run)), false)
+	e.bad = m.setRun(&next, m.runs.id(canonRun(run)), byOperator)
 	if to := run.Archive.Version; to != modelDigest[m.target(&next)] {
 		e.bad = fmt.Sprintf("16: a rollback goes to %q, which did not run on all members", to)
 	}

@@ -300,7 +300,7 @@ func (m *fleetModel) boot(w fleetWorld, i int) fleetWorld {
 	p.seen = true
 	p.byTurn = false
 
-	w.run = m.edit(&w, nextKey{what: "boot", who: i}, func(v View) runstate.Run { return olderRun(v.Run, i) })
+	w.run = m.edit(&w, nextKey{what: "boot", who: i}, func(v View) runstate.Run { return olderRun(v.Run, i, anyAge) })
 	if r := m.reports.all[p.report]; r.written {
 		r.boot++
 		if r.rejoin.id > 0 {

@@ -97,7 +97,7 @@ func (m *fleetModel) counts(bad string) bool {
 
 // liveness checks FL and, in waves, WL on a complete graph. It returns the violation, if any, and its events.
 func (m *fleetModel) liveness(worlds []fleetWorld, graph *reached, atRest []bool) (broken string, trace []string) {
-	canRest := graph.canReach(atRest, byTimeout)
+	canRest := graph.canReach(atRest, byProtocol, byTimeout)
 	if stuck := slices.Index(canRest, false); stuck >= 0 {
 		return "FL: the members go round in circles", m.traceTo(worlds, graph.parent, stuck)
 	}

@@ -3,6 +3,7 @@ package decide
 import (
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
@@ -145,25 +146,41 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 
 // confirmed decides as the real loop does: it queries the witnesses of a step, and decides again.
 func (m *model) confirmed(w *world, v View) Step {
+	v = m.misled(v)
 	s := m.wraps(v)
 	witnesses, _ := v.Witnesses(s)
 	if len(witnesses) == 0 {
 		return s
 	}
 
+	m.question(w, &v, witnesses)
+	return m.wraps(v)
+}
+
+// question adds the replies of witnesses to v, as progress.Checker.Confirm does.
+func (m *model) question(w *world, v *View, witnesses []cluster.Member) {
 	v.Local.Unconfirmed = map[string]string{}
+	v.Local.Replies = map[string]runstate.Report{}
+
 	for _, member := range witnesses {
 		id := string(member.ID)
 		k := memberIndex(id)
+		boot := bootName(k, 0)
+		reply := runstate.Report{Boot: boot, Standing: w.m[k].standing().of(boot)}
+		if m.maintains() {
+			reply.Version = modelDigest[w.m[k].bin]
+		}
+		v.Local.Replies[id] = reply
+
 		report := v.Reports[id]
-		switch boot := bootName(k, 0); {
+		outdated := report.Boot != boot || reply.Standing != StandingIn(report)
+		switch {
 		case w.m[k].stall != applies:
 			v.Local.Unconfirmed[id] = HasStalled
-		case report.Boot != boot, w.m[k].standing().of(boot) != StandingIn(report):
+		case outdated && v.Run.Status == tracking.Working:
 			v.Local.Unconfirmed[id] = "has yet to update its report"
 		}
 	}
-	return m.wraps(v)
 }
 
 // mayLead reports whether a crash of member i counts as that of a leader.

@@ -119,6 +119,11 @@ func (c modelConfig) String() string {
 		{name: "now", n: b.now},
 		{name: "stall", n: b.stall},
 		{name: "put-back", n: b.localRollback},
+		{name: "restart", n: b.restart},
+		{name: "halt", n: b.halt},
+		{name: "callers", n: uint8(c.callers)},
+		{name: "outdated", n: uint8(c.outdated)},
+		{name: "MinAvailable", n: uint8(c.minAvailable)},
 	} {
 		if more.n > 0 {
 			s += fmt.Sprintf(" %s=%d", more.name, more.n)
@@ -156,6 +161,21 @@ func (c modelConfig) String() string {
 
 	if c.late {
 		s += ", from the last turn"
+	}
+	if c.begins != startedUpgrade {
+		s += ", from a " + string(c.begins)
+	}
+	if c.badSetting {
+		s += ", bad setting"
+	}
+	if c.badPatch {
+		s += ", bad patch"
+	}
+	if c.busy {
+		s += ", one busy"
+	}
+	if c.prompt {
+		s += ", prompt"
 	}
 	if c.patient {
 		s += ", no timeouts"
@@ -197,11 +217,18 @@ func (c modelConfig) run(t *testing.T) {
 		checksLiveness := c.patient || !c.release.mustBeUndone()
 
 		began := time.Now()
-		v := explore(newModel(c), maxStates, checksLiveness)
+		m := newModel(c)
+		v := explore(m, maxStates, checksLiveness)
 		t.Logf("model: %v: %d states, %d steps, %v", c, v.states, v.edges, time.Since(began).Round(time.Millisecond))
 
 		if v.broken != "" || len(v.ways) > 0 || v.full {
 			t.Errorf("want a complete search without violations, got %v", v)
+			return
+		}
+		for _, want := range c.milestones {
+			if !m.met[want] {
+				t.Errorf("the search never saw that %s", want)
+			}
 		}
 	})
 }

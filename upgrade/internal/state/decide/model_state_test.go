@@ -3,6 +3,7 @@ package decide
 import (
 	"encoding/binary"
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +26,11 @@ type world struct {
 	ops    [2]operator
 	orders uint8 // messages to members, in broken variants only
 	m      [modelMax]peer
+
+	rollbackWaits bool // an operator is about to repeat a rollback that a drain was in the way of
+	rollbackOwed  bool // a rollback has left out the holder, and nothing has made that lapse
+	patchIsBad    bool // a process that a restart or reboot starts only fails its requests
+	busy          bool // the application of busyMember is busy
 }
 
 const modelMax = 5 // members
@@ -42,9 +48,11 @@ type budgets struct {
 	now           uint8 // an operator rolls back a run in progress
 	stall         uint8 // a follower stops applying the log
 	localRollback uint8 // an operator rolls back one accepted member
+	restart       uint8 // an operator begins a rolling restart
+	halt          uint8 // a fleet finds that its database has lost commits
 }
 
-// An operator is one Retry or Rollback: it looked at the run, and is about to begin another.
+// An operator is one Start, Retry or Rollback: it looked at the run, and is about to begin another.
 type operator struct {
 	who int8  // member that serves it; -1: none
 	id  uint8 // number of the run it begins
@@ -78,6 +86,8 @@ type peer struct {
 	stall uint8 // applies, stalledUnnoticed, stalledNoticed
 	watch watchState
 	marks marks
+
+	upkeep upkeep
 }
 
 // downForTurn reports whether the process has stopped for its turn, and the next one has not started.
@@ -88,7 +98,7 @@ const (
 	isUp      uint8 = iota
 	isLeaving       // stopped for its turn; the binary is not replaced yet
 	isGone          // the old process has exited for its turn
-	isDead          // crashed
+	isDead          // crashed, or stopped by someone else
 )
 
 const (
@@ -115,7 +125,9 @@ type pend struct {
 	done  bool   // the local part of do is done; what is left is a swap of run
 	nonce uint8  // done, ActRequestRestart: identifies the request
 
-	members uint8 // ActWritePlan: of the plan
+	members  uint8 // ActWritePlan: of the plan
+	drain    bool  // ActRestartAsk: for a drain rather than a rolling restart
+	installs uint8 // ActCatchUp: the binary
 
 	to        string // ActTransferLeadership
 	id        int    // ActReport, ActCheck: number of the run loaded
@@ -157,23 +169,66 @@ func (t *table[T]) id(v T) uint32 {
 	return id
 }
 
-// A runTable interns runs. They are not comparable, so it tells them apart by how they print.
+// A runTable interns runs. They are not comparable, so it tells them apart by their fingerprints.
 type runTable struct {
-	printed table[string]
-	all     []runstate.Run
+	ids    map[string]uint32
+	all    []runstate.Run
+	buffer []byte
+	coarse bool // for a prompt search
 }
 
 func (t *runTable) id(r runstate.Run) uint32 {
-	// Within a struct, a pointer prints as its address.
-	flat := r
-	flat.Waiting = nil
-	flat.Analysis.Evidence = nil
-
-	id := t.printed.id(fmt.Sprintf("%+v waiting %+v evidence %+v", flat, r.Waiting, r.Analysis.Evidence))
-	if int(id) == len(t.all) {
-		t.all = append(t.all, r)
+	if t.coarse {
+		coarsen(&r)
 	}
+
+	t.buffer = appendFingerprint(t.buffer[:0], reflect.ValueOf(&r).Elem())
+	if id, ok := t.ids[string(t.buffer)]; ok {
+		return id
+	}
+	if t.ids == nil {
+		t.ids = map[string]uint32{}
+	}
+
+	id := uint32(len(t.all))
+	t.ids[string(t.buffer)] = id
+	t.all = append(t.all, r)
 	return id
+}
+
+// appendFingerprint appends bytes that differ for values of one type if their contents do. It skips zero fields, which
+// makes it several times faster than printing.
+func appendFingerprint(b []byte, v reflect.Value) []byte {
+	const endOfStruct = 255
+
+	switch {
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			field := v.Field(i)
+			isEmpty := field.IsZero() || field.Kind() == reflect.Slice && field.Len() == 0
+			if !isEmpty {
+				b = appendFingerprint(append(b, byte(i)), field)
+			}
+		}
+		return append(b, endOfStruct)
+
+	case v.Kind() == reflect.Slice:
+		b = binary.AppendUvarint(b, uint64(v.Len()))
+		for i := range v.Len() {
+			b = appendFingerprint(b, v.Index(i))
+		}
+		return b
+
+	case v.Kind() == reflect.Pointer:
+		return appendFingerprint(b, v.Elem())
+	case v.Kind() == reflect.String:
+		return append(binary.AppendUvarint(b, uint64(v.Len())), v.String()...)
+	case v.CanInt():
+		return binary.AppendVarint(b, v.Int())
+	case v.CanUint():
+		return binary.AppendUvarint(b, v.Uint())
+	}
+	return fmt.Appendf(b, "%v;", v)
 }
 
 var modelNow = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -189,6 +244,8 @@ func canonTime(t time.Time) time.Time {
 // canonRun drops what decides nothing: transcript, texts, counters, times.
 func canonRun(r runstate.Run) runstate.Run {
 	r.Waiting = canonRunWait(r.Waiting)
+	r.Restart = canonRestart(r.Restart)
+	r.Leaving = (&View{Run: r}).Leaving()
 
 	turns := r.Turns
 	r.Turns = nil
@@ -248,6 +305,7 @@ func canonRunWait(w *tracking.Waiting) *tracking.Waiting {
 func canonTurn(t tracking.Turn) tracking.Turn {
 	t.Since = modelNow
 	t.Began = modelNow
+	t.Back = canonTime(t.Back)
 	t.Budget = time.Hour
 	t.Text = ""
 	t.Addr = ""
@@ -275,25 +333,38 @@ func bootName(i, age int) string {
 	return "b" + modelNames[i][1:] + "." + strconv.Itoa(age)
 }
 
-// older renames the processes of member i when it starts another one.
-func older(boot string, i int) string {
+// older renames the processes of member i when it starts another one. None gets older than oldest.
+func older(boot string, i, oldest int) string {
 	prefix := fmt.Sprintf("b%d.", i)
 	if !strings.HasPrefix(boot, prefix) {
 		return boot
 	}
 	var age int
 	fmt.Sscan(boot[len(prefix):], &age)
-	return bootName(i, age+1)
+	return bootName(i, min(age+1, oldest))
+}
+
+// anyAge is an age of processes that no search reaches.
+const anyAge = 100
+
+// oldestAge returns the age beyond which the search does not tell processes apart.
+func (m *model) oldestAge() int {
+	if m.prompt {
+		return 1
+	}
+	return anyAge
 }
 
 // olderRun is like older, for every process that r names.
-func olderRun(r runstate.Run, i int) runstate.Run {
-	r.Boot = older(r.Boot, i)
+func olderRun(r runstate.Run, i, oldest int) runstate.Run {
+	r.Boot = older(r.Boot, i, oldest)
+	r.Restart = olderRestart(r.Restart, i, oldest)
+	r.Leaving.Boot = older(r.Leaving.Boot, i, oldest)
 	turns := r.Turns
 	r.Turns = nil
 	for _, t := range turns {
-		t.OldBoot = older(t.OldBoot, i)
-		t.NewBoot = older(t.NewBoot, i)
+		t.OldBoot = older(t.OldBoot, i, oldest)
+		t.NewBoot = older(t.NewBoot, i, oldest)
 		r.Turns = append(r.Turns, t)
 	}
 	return r
@@ -350,7 +421,8 @@ type rejoinState struct {
 	unhealthy         bool
 }
 
-var modelDigest = []string{"old", "new", "half", "stray"}
+// modelDigest names each binary. The name serves as its version too.
+var modelDigest = []string{oldBinary: "1.0.0", newBinary: "2.0.0", partialBinary: "half", strayBinary: "1.5.0"}
 
 // report makes the report that the shipped code reads.
 func (s reportState) report(i int) runstate.Report {
@@ -362,7 +434,7 @@ func (s reportState) report(i int) runstate.Report {
 		Program: modelDigest[s.bin],
 		Version: modelDigest[s.bin],
 	}
-	r.Keeps = []string{"stray", "old"} // regardless of the member's history
+	r.Keeps = []string{modelDigest[strayBinary], modelDigest[oldBinary]} // regardless of the member's history
 	r.Standing = s.standing.of(r.Boot)
 	s.trials.addTo(&r)
 
@@ -389,7 +461,7 @@ func (s reportState) report(i int) runstate.Report {
 	if s.last[0] > 0 {
 		r.Last = &runstate.LastWord{
 			Run: runName(s.last[0] - 1), Attempt: s.last[1], State: tracking.Done,
-			Version: "new", Program: modelDigest[s.ended],
+			Version: modelDigest[newBinary], Program: modelDigest[s.ended],
 		}
 	}
 	if s.lost != "" {
@@ -409,7 +481,7 @@ func evidence(run string, attempt int, boot string, bin uint8, unhealthy bool) *
 }
 
 // A world is encoded as a header, followed by each member. These are their sizes in bytes.
-const headerSize, peerSize = 12, 16
+const headerSize, peerSize = 12, 18
 
 // worldSize is how many bytes a world of n members is encoded in.
 func worldSize(n int) int { return headerSize + peerSize*n }
@@ -444,10 +516,10 @@ func (w *world) encode(b []byte, n int) {
 
 	// A member has room for one bit of its binary. Only strayMember needs a second.
 	strays := w.m[strayMember].bin >> 1
-	b[8] = w.orders
+	b[8] = bit(w.rollbackOwed, 7) | bit(w.patchIsBad, 6) | bit(w.busy, 5) | w.orders
 	b[9] = strays<<7 | w.frozen
 	b[10] = w.budget.manual<<7 | w.budget.now<<6 | w.out
-	b[11] = w.budget.stall<<2 | w.budget.localRollback
+	b[11] = bit(w.rollbackWaits, 7) | w.budget.halt<<6 | w.budget.restart<<4 | w.budget.stall<<2 | w.budget.localRollback
 
 	for i := range n {
 		w.m[i].encode(b[headerSize+peerSize*i:])
@@ -460,7 +532,7 @@ func (w *world) decode(b []byte, n int) {
 		run:    uint24(b),
 		plan:   b[3] >> 4,
 		leader: int8(b[3]&7) - 1,
-		orders: b[8],
+		orders: b[8] & 31,
 		frozen: b[9] & 127,
 		out:    b[10] & 63,
 		budget: budgets{
@@ -475,9 +547,15 @@ func (w *world) decode(b []byte, n int) {
 			part:          b[5] & 3,
 			manual:        b[10] >> 7,
 			now:           b[10] >> 6 & 1,
-			stall:         b[11] >> 2,
+			stall:         b[11] >> 2 & 3,
 			localRollback: b[11] & 3,
+			restart:       b[11] >> 4 & 3,
+			halt:          b[11] >> 6 & 1,
 		},
+		rollbackWaits: hasBit(b[11], 7),
+		rollbackOwed:  hasBit(b[8], 7),
+		patchIsBad:    hasBit(b[8], 6),
+		busy:          hasBit(b[8], 5),
 	}
 	for k := range w.ops {
 		w.ops[k] = operator{who: int8(b[6+k]>>4) - 1, id: b[6+k] & 15}
@@ -504,6 +582,7 @@ func (p *peer) encode(b []byte) {
 	b[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3) | p.stall<<4
 	b[12], b[13] = p.watch.encode()
 	binary.LittleEndian.PutUint16(b[14:], uint16(p.marks))
+	p.upkeep.encode(b[16:])
 }
 
 // decode is the inverse of encode.
@@ -538,5 +617,7 @@ func (p *peer) decode(b []byte) {
 
 		watch: decodeWatch(b[12], b[13]),
 		marks: marks(binary.LittleEndian.Uint16(b[14:])),
+
+		upkeep: decodeUpkeep(b[16:]),
 	}
 }

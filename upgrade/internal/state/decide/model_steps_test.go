@@ -4,6 +4,9 @@ import "github.com/leaderlast/leaderlast/tracking"
 
 // successors calls emit for everything that may happen next in w.
 func (m *model) successors(w world, emit func(event, *world)) {
+	if m.prompt {
+		emit = m.promptly(emit)
+	}
 	m.environment(w, emit)
 
 	badLeader := w.leader >= 0 && m.cannotLead(&w, int(w.leader))
@@ -72,6 +75,10 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 		}
 	}
 
+	if m.restartOf(&w).InProgress() {
+		m.loadInRestart(w, i, plain, emit)
+	}
+
 	// The timers of the member itself.
 	leads := int(w.leader) == i
 	if m.onDetachedTrial(&w, i) {
@@ -79,7 +86,7 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 	}
 	if own := m.turn(&w, i); own != nil {
 		if leads && own.State == tracking.Prepared {
-			for n := 1; n < m.n-1; n++ { // as many as there may be successors
+			for n := 1; n < m.successorCount(); n++ {
 				try(choice(n)<<tryShift, byProtocol)
 			}
 		}
@@ -96,13 +103,15 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 		return
 	}
 
-	later := w
-	for k := range m.n {
-		// Time passes for all members, unless they are frozen.
-		later.m[k].late = later.m[k].nonce > 0 && !m.frozen
-	}
-	if d := m.decide(&later, i, budgetOver); d.pend != plain.pend && !m.patient {
-		m.loaded(later, i, d, byTimeout, emit)
+	if !m.patient {
+		later := w
+		for k := range m.n {
+			// Time passes for all members, unless they are frozen.
+			later.m[k].late = later.m[k].nonce > 0 && !m.frozen
+		}
+		if d := m.decide(&later, i, budgetOver); d.pend != plain.pend {
+			m.loaded(later, i, d, byTimeout, emit)
+		}
 	}
 
 	for _, turn := range run.Turns {
@@ -122,17 +131,15 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 	if m.rejoins(&w, i) != nil || m.onDetachedTrial(&w, i) {
 		w.m[i].phase = atRunning // observing also checks health, which updates the journal
 	}
-	if w.m[i] == before && d.pend == 0 && !d.idle {
+	if w.m[i] == before && d.pend == 0 && !d.idle && d.flaw == "" {
 		return
 	}
+	if m.pends.all[d.pend].do == ActRestartAsk {
+		w.m[i].upkeep.asksIn = recordedRestart
+	}
 
-	bad := m.judgeDecision(&w, i, d)
-	if !m.counts(bad) {
-		bad = m.judgeRoles(&w, i, d)
-	}
-	if !m.counts(bad) {
-		bad = m.judgeWait(&w, i, d)
-	}
+	bad := m.first(d.flaw, m.judgeDecision(&w, i, d), m.judgeRoles(&w, i, d), m.judgeWait(&w, i, d),
+		m.judgeInMaintenance(&w, i, d))
 
 	if d.grants > 0 && m.variant == "signal first" {
 		w.orders |= 1 << (d.grants - 1)
@@ -142,7 +149,7 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 
 // judgeDecision judges the decision d of member i by invariants 2, 6, 13, 14 and 19.
 func (m *model) judgeDecision(w *world, i int, d decision) string {
-	grantsLeader := d.grants > 0 && d.grants-1 == int(w.leader)
+	grantsLeader := d.grants > 0 && d.grants-1 == int(w.leader) && !d.inRestart
 
 	switch {
 	case d.idle:
@@ -161,17 +168,11 @@ func (m *model) judgeDecision(w *world, i int, d decision) string {
 	return ""
 }
 
-// spare reports whether the healthy others are a quorum, or were not needed.
+// spare reports whether enough others are up without member i, or none was needed.
 func (m *model) spare(w *world, i int) bool {
-	others := 0
-	for k := range m.n {
-		if k != i && w.healthy(k) && w.in(k) {
-			others++
-		}
-	}
-
+	others := m.othersUp(w, i)
 	voters := m.voters(w)
-	if voters == 1 || others >= voters/2+1 {
+	if others >= m.needed(voters) || voters == 1 && !m.fleet() {
 		return true
 	}
 
@@ -179,10 +180,35 @@ func (m *model) spare(w *world, i int) bool {
 	return m.outage && others == voters-1
 }
 
-// othersThere reports whether all members except i run the target, or have lost it without a turn.
-func (m *model) othersThere(w *world, i int) bool {
+// needed returns how many of that many members must be up.
+func (m *model) needed(members int) int {
+	if m.fleet() {
+		return m.minAvailable
+	}
+	return members/2 + 1
+}
+
+// othersUp returns how many members other than i are up. In maintenance, those that may stop do not count.
+func (m *model) othersUp(w *world, i int) int {
+	up := 0
 	for k := range m.n {
-		if k == i || !w.in(k) || m.replaced(w, k) {
+		leaves := m.maintains() && m.mayLeave(w, k)
+		if k != i && w.healthy(k) && w.in(k) && !leaves {
+			up++
+		}
+	}
+	return up
+}
+
+// othersThere reports whether all members except i run the target, have lost it without a turn, or are left
+// out. A fleet skips members: its own search has the rules for that.
+func (m *model) othersThere(w *world, i int) bool {
+	if m.fleet() {
+		return true
+	}
+
+	for k := range m.n {
+		if k == i || !w.in(k) || m.replaced(w, k) || m.leftOut(w, k) {
 			continue
 		}
 		if w.m[k].bin != m.target(w) {
@@ -242,13 +268,15 @@ func (m *model) act(w world, i int, d pend, readable bool, emit func(event, *wor
 		m.transferLeadership(w, i, d, e, emit)
 	case ActInstallAndRestart:
 		m.restart(w, i, d, readable, e, emit)
+	case ActRestartAsk, ActRestartUndrain, ActRestart, ActCatchUp:
+		m.actInRestart(w, i, d, e, emit)
 	}
 }
 
 // needsRecord reports whether d can be carried out only while the record is available.
 func (d *pend) needsRecord() bool {
 	switch d.do {
-	case ActWritePlan, ActReport, ActCheck, ActTransferLeadership:
+	case ActWritePlan, ActReport, ActCheck, ActTransferLeadership, ActRestartAsk:
 		return true
 	}
 	return d.writesRun()

@@ -9,7 +9,10 @@ import (
 )
 
 // The model check explores, breadth first, every order of events among the members of a small cluster, its environment
-// and its operators, using the real Next. A member loads a view, and later carries out the step that Next returned for
+// and its operators, using the real Next. It has all four kinds of turn: those of upgrades, rollbacks, rolling restarts
+// and drains.
+//
+// A member loads a view, and later carries out the step that Next returned for
 // it. A write succeeds only if the run is unchanged since the load. The other effects of actions (packages upgrade and
 // turn) are modeled here, split wherever a crash in between matters.
 //
@@ -17,7 +20,7 @@ import (
 // counters, the archive, a local rollback within a turn, a record that only some members reach, and members that
 // wrongly appear to be down. The simulation covers those.
 //
-// The invariants (1 to 31) and liveness properties (L1 to L4):
+// The invariants (1 to 31) and liveness properties (L1 to L4) of runs:
 //
 //	1   the library takes down at most MaxUnavailable members
 //	2   a restart is permitted only if a quorum is healthy without the member
@@ -44,7 +47,7 @@ import (
 //	22  in an upgrade no voter is permitted to restart, and none is accepted, in reliance on a stalled member
 //	23  leadership is never transferred to a stalled member
 //	24  a release that can lead is not failed as the leader for a single crash, except in its snapshot
-//	25  a rolling restart is refused while a run may restart members: see model_restart_test.go
+//	25  a rolling restart is refused while a run may restart members
 //	26  the last old voter never installs a release that crashes in its snapshot, or, unless an operator has resumed
 //	    the run, one that cannot persist a snapshot
 //	27  at most one member takes the snapshot; when it is chosen, it is a follower that the quorum can spare
@@ -62,9 +65,11 @@ import (
 //
 // model_roles_test.go has the releases that fail in one role, the watch and the leader's trial.
 // model_wait_test.go has the snapshot trial, a leader that yields, and the escape from a fatal log entry.
-// model_drain_test.go has the search of drains, also beside upgrades and rollbacks.
+// model_maintenance_test.go has rolling restarts and drains, and model_maintenance_check_test.go their invariants.
+// model_prompt_test.go has the searches that leave out delays.
 //
-// The larger searches run with -upgrade.model=large. Fleets have a search of their own: see model_fleet_test.go.
+// The larger searches run with -upgrade.model=large. The upgrades of fleets have a search of their own:
+// see model_fleet_test.go.
 
 // An event is a transition between two worlds.
 type event struct {
@@ -82,6 +87,7 @@ type class uint32
 const (
 	byProtocol class = iota // the members' own steps
 	byTimeout               // the members' steps after a timeout
+	byMachine               // a machine starts its server
 	byOthers                // failures, and operators
 )
 
@@ -168,6 +174,7 @@ type verdict struct {
 	unfinished    int      // L2: working ones that cannot finish without a timeout
 	leaderless    int      // L3: worlds from which no working leader can be reached
 	notUndone     int      // L4: worlds from which no complete rollback can be reached
+	unserved      int      // L5 to L7: worlds from which maintenance cannot end
 	unquiet       int      // final states in which cleanup is left undone
 	ways          map[string][]string
 	full          bool // gave up: more states than the limit
@@ -214,7 +221,7 @@ func explore(m *model, limit int, live bool) verdict {
 	v.states = graph.len()
 
 	// Invariant 25 depends only on the run, so it is checked once for each run that has occurred.
-	for i := 0; i < len(m.runs.all) && v.broken == "" && m.variant == ""; i++ {
+	for i := 0; i < len(m.runs.all) && v.broken == "" && m.only == ""; i++ {
 		v.broken = restartBeside(&m.runs.all[i])
 	}
 
@@ -250,10 +257,15 @@ func (m *model) traceTo(r *reached, i int) []string {
 }
 
 // canReach returns, for each world, whether one of goal can be reached from it
-// over edges of the classes up to last.
-func (r *reached) canReach(goal []bool, last class) []bool {
+// over edges of the given classes.
+func (r *reached) canReach(goal []bool, classes ...class) []bool {
+	var allowed [byOthers + 1]bool
+	for _, c := range classes {
+		allowed[c] = true
+	}
+
 	can := slices.Clone(goal)
-	leadsToGoal := func(edge uint32) bool { return edgeClass(edge) <= last && can[edgeTarget(edge)] }
+	leadsToGoal := func(edge uint32) bool { return allowed[edgeClass(edge)] && can[edgeTarget(edge)] }
 
 	for changed := true; changed; {
 		changed = false
@@ -267,7 +279,7 @@ func (r *reached) canReach(goal []bool, last class) []bool {
 	return can
 }
 
-// liveness checks L1 to L4, and that after a run every member eventually cleans up and finishes its trial.
+// liveness checks L1 to L7, and that after a run every member eventually cleans up and finishes its trial.
 func (m *model) liveness(r *reached, v *verdict) {
 	kinds := make([]liveKind, r.len())
 	var w world
@@ -276,22 +288,22 @@ func (m *model) liveness(r *reached, v *verdict) {
 		kinds[i] = m.kind(&w)
 	}
 
-	canReach := func(last class, isGoal func(liveKind) bool) []bool {
+	canReach := func(isGoal func(liveKind) bool, classes ...class) []bool {
 		goal := make([]bool, len(kinds))
 		for i, kind := range kinds {
 			goal[i] = isGoal(kind)
 		}
-		return r.canReach(goal, last)
+		return r.canReach(goal, classes...)
 	}
-	canEnd := canReach(byTimeout, func(k liveKind) bool { return k.ended })
-	canFinish := canReach(byProtocol, func(k liveKind) bool { return k.finished })
-	canLead := canReach(byProtocol, func(k liveKind) bool { return k.led })
-	canUndo := canReach(byProtocol, func(k liveKind) bool { return k.undone })
+	canEnd := canReach(func(k liveKind) bool { return k.ended }, byProtocol, byMachine, byTimeout)
+	canFinish := canReach(func(k liveKind) bool { return k.finished }, byProtocol, byMachine)
+	canLead := canReach(func(k liveKind) bool { return k.led }, byProtocol, byMachine)
+	canUndo := canReach(func(k liveKind) bool { return k.undone }, byProtocol, byMachine)
 
 	// Only the first violation of each property gets a trace.
 	violates := func(property string, i int, count *int) {
 		*count++
-		if *count == 1 {
+		if _, known := v.ways[property]; !known {
 			v.ways[property] = m.traceTo(r, i)
 		}
 	}
@@ -314,6 +326,27 @@ func (m *model) liveness(r *reached, v *verdict) {
 			violates("unquiet", i, &v.unquiet)
 		}
 	}
+	if !m.maintains() {
+		return
+	}
+
+	restartEnded := func(k liveKind) bool { return !k.restarting }
+	canRestart := canReach(restartEnded, byProtocol, byMachine)
+	canEndRestart := canReach(restartEnded, byProtocol, byMachine, byTimeout)
+	canSettle := canReach(func(k liveKind) bool { return k.settled }, byProtocol, byTimeout)
+	canResign := canReach(func(k liveKind) bool { return k.leaderServes }, byProtocol)
+
+	for i, kind := range kinds {
+		if !canEndRestart[i] || !kind.restartAtFault && !canRestart[i] {
+			violates("L5", i, &v.unserved)
+		}
+		if !canSettle[i] && !m.patient {
+			violates("L6", i, &v.unserved)
+		}
+		if !canResign[i] {
+			violates("L7", i, &v.unserved)
+		}
+	}
 }
 
 // A liveKind classifies a world for the liveness checks.
@@ -330,6 +363,11 @@ type liveKind struct {
 	mustUndo bool // L4 applies
 
 	untidy bool // a member has yet to clean up, or is on trial
+
+	restarting     bool // the goal of L5 is not reached
+	restartAtFault bool // L5 may need a timeout
+	settled        bool // the goal of L6
+	leaderServes   bool // the goal of L7
 }
 
 func (v verdict) String() string {
@@ -340,9 +378,10 @@ func (v verdict) String() string {
 	if v.broken != "" {
 		s += "\nbroken: " + v.broken + "\n  " + strings.Join(v.trace, "\n  ")
 	}
-	if v.stuck+v.unfinished+v.unquiet+v.leaderless+v.notUndone > 0 {
+	if v.stuck+v.unfinished+v.unquiet+v.leaderless+v.notUndone+v.unserved > 0 {
 		s += fmt.Sprintf("; stuck %d, cannot finish %d, not cleaned up %d", v.stuck, v.unfinished, v.unquiet)
 		s += fmt.Sprintf(", without a leader %d, not rolled back %d", v.leaderless, v.notUndone)
+		s += fmt.Sprintf(", in maintenance for ever %d", v.unserved)
 		for name, way := range v.ways {
 			s += "\n" + name + ":\n  " + strings.Join(way, "\n  ")
 		}

@@ -64,8 +64,12 @@ func (m *model) endTrial(w world, i int, d pend, e event, emit func(event, *worl
 	emit(e, &w)
 }
 
-// duringTrial judges a swap that grants a turn.
+// duringTrial judges a swap that grants a turn. The rollback of a fleet continues past a member that is lost.
 func (m *model) duringTrial(w *world) string {
+	if m.fleet() {
+		return ""
+	}
+
 	for i := range m.n {
 		if w.in(i) && w.m[i].trial {
 			return fmt.Sprintf("18: a turn is granted while %s is on trial", memberName(i))
@@ -87,6 +91,10 @@ func (m *model) namedOnTrial(line string) (mask uint8) {
 // unnamed reports whether a member is on trial, but missing from named. An accepted member that has yet to learn of
 // that does not count.
 func (m *model) unnamed(w *world, named uint8) bool {
+	if m.fleet() { // its final line is about the member that it has lost
+		return false
+	}
+
 	for i := range m.n {
 		if !w.m[i].trial || hasBit(named, i) {
 			continue

@@ -77,9 +77,15 @@ func TestModelVariants(t *testing.T) {
 // expectViolation expects the search to find that the variant breaks the invariant or the liveness property want.
 func (c modelConfig) expectViolation(t *testing.T, variant, want string) {
 	c.variant = variant
+	c.expect(t, variant, want)
+}
+
+// expect expects the search, with the fault that name describes, to find want. That is the name of an invariant or a
+// liveness property, or the beginning of a message.
+func (c modelConfig) expect(t *testing.T, name, want string) {
 	c.only = want
 
-	t.Run(variant+" breaks "+want, func(t *testing.T) {
+	t.Run(name+" breaks "+want, func(t *testing.T) {
 		t.Parallel()
 		const maxStates, checksLiveness = 2_000_000, true
 
@@ -87,8 +93,8 @@ func (c modelConfig) expectViolation(t *testing.T, variant, want string) {
 
 		t.Logf("model: %v: %v", c, v)
 		_, brokeLiveness := v.ways[want]
-		if got := invariantOf(v.broken); got != want && !brokeLiveness {
-			t.Errorf("broken: %q, want %q", got, want)
+		if v.broken == "" && !brokeLiveness { // the search counts nothing but want
+			t.Errorf("nothing is broken, want %q", want)
 		}
 	})
 }
@@ -103,7 +109,7 @@ func (m *model) broken(v View) Step {
 
 	switch m.variant {
 	case "own view":
-		if ownTurnIs(tracking.Granted) && v.Local.Digest == "old" {
+		if ownTurnIs(tracking.Granted) && v.Local.Digest == modelDigest[oldBinary] {
 			if !v.Local.NeedsCleanup {
 				return Step{Do: ActPrepare}
 			}
@@ -113,7 +119,7 @@ func (m *model) broken(v View) Step {
 	case "no quiescence":
 		v.Reports = maps.Clone(v.Reports)
 		for id, r := range v.Reports {
-			r.Checked = &runstate.Checked{Run: v.Run.ID, Target: "new"}
+			r.Checked = &runstate.Checked{Run: v.Run.ID, Target: modelDigest[newBinary]}
 			v.Reports[id] = r
 		}
 
@@ -160,7 +166,7 @@ func (m *model) broken(v View) Step {
 		}
 
 	case "leader first":
-		if s := Next(v); coordinates && len(s.Run.Turns) > len(v.Run.Turns) && v.Local.Digest == "old" {
+		if s := Next(v); coordinates && len(s.Run.Turns) > len(v.Run.Turns) && v.Local.Digest == modelDigest[oldBinary] {
 			s.Run.Turns[0].Member = v.Self
 			return s
 		}

@@ -24,12 +24,35 @@ type modelConfig struct {
 	late    bool   // begin when all members but the leader are done
 	patient bool   // no member timeout expires
 	variant string // the injected fault; "" for none
-	only    string // the only invariant that is looked at; "" for all
+	only    string // the only invariant that is looked at, or the beginning of its message; "" for all
 
 	snapshots     bool // the backend can take a snapshot on request
 	noLeaderTrial bool // the operator skips the leader's trial
 	fatalEntry    bool // an upgraded leader may write an entry on which the old binary crashes
+
+	begins   beginning
+	outdated int  // how many members, from the last on, have missed a finishedUpgrade
+	prompt   bool // see model_prompt_test.go
+
+	callers      int  // how many machines, from m0 on, run "drain && reboot"
+	restartsLast bool // a rolling restart names the last member, instead of restarting all
+	badSetting   bool // no new process becomes ready
+	badPatch     bool // every new process only fails its requests, until an operator acts
+	busy         bool // busyMember is busy at first
+	minAvailable int  // if set, the members are a fleet
+
+	mislead    func(*View) // hides a fact from the real functions, as an injected fault
+	milestones []milestone
 }
+
+// A beginning is the state of the upgrade when a search begins.
+type beginning string
+
+const (
+	startedUpgrade  beginning = ""
+	staged          beginning = "staged upgrade"
+	finishedUpgrade beginning = "finished upgrade"
+)
 
 // A model holds the configuration and interned values of one search.
 type model struct {
@@ -44,6 +67,8 @@ type model struct {
 	stales  map[uint32]uint32 // pends, after the run changed
 	olders  [4][modelMax]map[uint32]uint32
 	nexts   map[nextKey]uint32
+	answers map[answerKey]*answer
+	met     map[milestone]bool
 	wraps   func(v View) Step // Next, or a broken variant
 }
 
@@ -51,9 +76,12 @@ func newModel(c modelConfig) *model {
 	m := &model{
 		modelConfig: c,
 		n:           c.members,
+		runs:        runTable{coarse: c.prompt},
 		memo:        map[memoKey]decision{},
 		stales:      map[uint32]uint32{},
 		nexts:       map[nextKey]uint32{},
+		answers:     map[answerKey]*answer{},
+		met:         map[milestone]bool{},
 	}
 	for k := range m.olders {
 		for i := range m.olders[k] {
@@ -79,33 +107,64 @@ func newModel(c modelConfig) *model {
 	return m
 }
 
-// start is a run that just began: m0 leads, and served the request.
-func (m *model) start() world {
-	w := world{budget: m.budget}
-	w.run = m.runs.id(canonRun(runstate.Run{
+// firstRun returns the upgrade as the search begins. m0 leads, and has served the operator's requests.
+func (m *model) firstRun() runstate.Run {
+	oldVersion := modelDigest[oldBinary]
+	newVersion := modelDigest[newBinary]
+	run := runstate.Run{
 		ID:      "R0",
 		Kind:    "upgrade",
 		Status:  tracking.Working,
 		Leader:  "m0",
 		Boot:    bootName(0, 0),
-		Archive: runstate.Archive{Sums: "sums", Version: modelDigest[newBinary]},
-		Ran:     []string{modelDigest[oldBinary]},
+		Archive: runstate.Archive{Sums: "sums", Version: newVersion},
+		Ran:     []string{oldVersion},
 		Started: modelNow,
 		Rules:   m.plan.Rules,
-	}))
+	}
+
+	switch m.begins {
+	case staged:
+		run.Status = tracking.Staged
+		run.Started = time.Time{}
+	case finishedUpgrade:
+		run.Status = tracking.Finished
+		run.Ran = append(run.Ran, newVersion)
+	}
+
+	if m.fleet() {
+		run.Fleet.Target.Version = newVersion
+		run.Fleet.Before.Version = oldVersion
+		run.Fleet.Past = []string{oldVersion}
+	}
+	return run
+}
+
+// isUpgradedAtFirst reports whether member i has had its turn when the search begins.
+func (m *model) isUpgradedAtFirst(i int) bool {
+	if m.begins == finishedUpgrade {
+		return i < m.n-m.outdated
+	}
+	return m.late && i > 0
+}
+
+// start returns the first world of the search.
+func (m *model) start() world {
+	w := world{budget: m.budget, patchIsBad: m.badPatch, busy: m.busy}
+	w.run = m.runs.id(canonRun(m.firstRun()))
 
 	report := reportState{holds: 1}
 	if m.checked {
 		report.checked = 1
 	}
-	for i := range m.n {
-		w.m[i] = peer{tidied: true, holds: true, report: m.reports.id(report), checked: bit(m.checked || i == 0, 0)}
-	}
+	done := reportState{bin: newBinary, holds: 1, checked: 1, last: [2]int{1, 1}, ended: newBinary}
 
-	if m.late {
-		done := reportState{bin: newBinary, holds: 1, checked: 1, last: [2]int{1, 1}, ended: newBinary}
-		for i := 1; i < m.n; i++ {
-			p := &w.m[i]
+	for i := range m.n {
+		p := &w.m[i]
+		hasStarted := i == 0 && m.begins == startedUpgrade
+		*p = peer{tidied: true, holds: true, report: m.reports.id(report), checked: bit(m.checked || hasStarted, 0)}
+
+		if m.isUpgradedAtFirst(i) {
 			p.bin = newBinary
 			p.file = newBinary
 			p.phase = atRunning
@@ -220,9 +279,13 @@ func (m *model) view(w *world, i int, c choice) View {
 		Reports: map[string]runstate.Report{},
 	}
 
+	if v.Run.Kind == tracking.KindRollback {
+		v.Run.From = modelDigest[newBinary]
+	}
 	if m.planned(w) {
 		v.Plan = m.plan
 		v.Plan.Run = v.Run.ID
+		v.Plan.Forgotten = v.Run.Forgotten
 		for k := range m.n {
 			if hasBit(w.frozen, k) {
 				v.Plan.Members = append(v.Plan.Members, memberName(k))
@@ -249,6 +312,7 @@ func (m *model) view(w *world, i int, c choice) View {
 	m.observeRoles(w, i, c, &v)
 	m.observeWait(w, i, c, &v)
 	m.observeTimers(c, &v)
+	m.observeMaintenance(w, i, c, &v)
 	return v
 }
 

@@ -67,7 +67,21 @@ func duringRestart(self int, turn *tracking.Turn) View {
 		Turn:    turn,
 		Rules:   tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute},
 	}
-	return restartSearch{members: 3}.view(restartWorld{}, restart, self)
+
+	v := idleVoters(self)
+	v.Run.Restart = restart
+	return v
+}
+
+// idleVoters returns the view of the member with index self, among three healthy voters of which m0 leads.
+func idleVoters(self int) View {
+	v := View{Self: memberName(self), Boot: "b", Run: runstate.Run{ID: "R"}, Reports: map[string]runstate.Report{}}
+	for i := range 3 {
+		id := memberName(i)
+		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Voter: true, Healthy: true, Leader: i == 0})
+		v.Reports[id] = runstate.Report{Boot: "b", FeaturesOf: "b", Features: []string{features.Label}}
+	}
+	return v
 }
 
 // An old machine image may join after the request, and ignores the restart.
@@ -115,7 +129,9 @@ func TestRestartRefusedInFleet(t *testing.T) {
 			v.Reports[v.Self] = runstate.Report{Presence: runstate.Presence{Duplicate: true}}
 		},
 	} {
-		v := restartSearch{members: 3, fleet: true}.view(restartWorld{}, nil, 0)
+		v := idleVoters(0)
+		v.Fleet = true
+		v.MinAvailable = 2
 		edit(&v)
 
 		_, err := v.BeginRestart(tracking.Restart{})
