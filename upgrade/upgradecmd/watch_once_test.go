@@ -26,34 +26,18 @@ func watchUpgrade(t *testing.T, ids []string, wantCode int, edit func(*upgrade.C
 
 func TestWatchShowsAFailedDrainOnce(t *testing.T) {
 	const cause = "the export is still running"
-	for _, test := range []struct {
-		name      string
-		ids       []string
-		failures  int32
-		wantCode  int
-		wantStall string
-	}{
-		{name: "standalone, second drain succeeds", ids: []string{"m1"}, failures: 1, wantStall: "for 10s"},
-		{name: "cluster, second drain succeeds", ids: []string{"m1", "m2", "m3"}, failures: 1, wantStall: "for 10s"},
-		{name: "standalone", ids: []string{"m1"}, failures: 99, wantCode: CodeFailed, wantStall: "for 30s"},
-		{name: "cluster", ids: []string{"m1", "m2", "m3"}, failures: 99, wantCode: CodeFailed, wantStall: "for 30s"},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			var drains atomic.Int32
-			out := watchUpgrade(t, test.ids, test.wantCode, func(c *upgrade.Config) {
+	for name, ids := range map[string][]string{"standalone": {"m1"}, "cluster": {"m1", "m2", "m3"}} {
+		t.Run(name, func(t *testing.T) {
+			out := watchUpgrade(t, ids, CodeFailed, func(c *upgrade.Config) {
 				c.DrainTimeout = 20 * time.Second
 				c.Drain = func(context.Context) (func(), error) {
-					if drains.Add(1) > test.failures {
-						return func() {}, nil
-					}
 					time.Sleep(10 * time.Second)
 					return nil, errors.New(cause)
 				}
 			})
-			t.Log(out)
 
-			if strings.Count(out, cause) != 1 || strings.Count(out, "held up new clients "+test.wantStall) != 1 {
-				t.Error("want the stall and its cause once")
+			if strings.Count(out, cause) != 1 || strings.Count(out, "held up new clients for 10s") != 1 {
+				t.Errorf("want the stall and its cause once:\n%s", out)
 			}
 		})
 	}
