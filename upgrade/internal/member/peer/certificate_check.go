@@ -17,9 +17,15 @@ import (
 // renewBefore returns how long before its expiry c should have been renewed.
 func renewBefore(c Certificate) time.Duration { return certfile.RenewBefore(c.Lifetime()) }
 
+// overdue reports whether c is known, and should have been renewed by now.
+func (c Certificate) overdue() bool { return !c.Until.IsZero() && time.Until(c.Until) < renewBefore(c) }
+
+// overdueMaxAge is how long the status relies on a certificate that was overdue.
+const overdueMaxAge = 2 * time.Second
+
 // DueCertificates starts inspecting the TLS certificates of the healthy members, including this one. The returned
 // function waits for the result, which maps each member's ID to its expiry if renewal is overdue, and otherwise to nil.
-// Certificates are cached for a minute.
+// Certificates are cached for a minute, and overdue ones for only a moment, so that their renewal shows.
 func (o *Others) DueCertificates(ctx context.Context, members []cluster.Member) func() map[string]*time.Time {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	due := make([]*time.Time, len(members))
@@ -30,8 +36,10 @@ func (o *Others) DueCertificates(ctx context.Context, members []cluster.Member) 
 		}
 		all.Go(func() {
 			cert, err := o.client.Certificate(ctx, m, time.Minute)
-			known := err == nil && !cert.Until.IsZero()
-			if known && time.Until(cert.Until) < renewBefore(cert) {
+			if err == nil && cert.overdue() {
+				cert, err = o.client.Certificate(ctx, m, overdueMaxAge)
+			}
+			if err == nil && cert.overdue() {
 				due[i] = &cert.Until
 			}
 		})
@@ -76,6 +84,11 @@ func (o *Others) RefuseIfCutOff(ctx context.Context, members []cluster.Member, r
 	rejections := make([]error, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {
+		// An inspection closes the pooled connections, over which a member that restarts alone may still be reached.
+		anotherRestarts := func(other cluster.Member) bool { return other.ID != m.ID && restarts(string(other.ID)) }
+		if !slices.ContainsFunc(members, anotherRestarts) {
+			continue
+		}
 		all.Go(func() {
 			c, _ := o.client.Certificate(ctx, m, 0) // other checks report a member that does not answer
 
@@ -88,10 +101,8 @@ func (o *Others) RefuseIfCutOff(ctx context.Context, members []cluster.Member, r
 	all.Wait()
 
 	for i, rejection := range rejections {
-		id := string(members[i].ID)
-		anotherRestarts := func(m cluster.Member) bool { return string(m.ID) != id && restarts(string(m.ID)) }
-		if rejection != nil && slices.ContainsFunc(members, anotherRestarts) {
-			return refuseRejectedCertificate(id, rejection)
+		if rejection != nil {
+			return refuseRejectedCertificate(string(members[i].ID), rejection)
 		}
 	}
 	return nil

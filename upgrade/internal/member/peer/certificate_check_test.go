@@ -1,7 +1,10 @@
 package peer_test
 
 import (
+	"crypto/tls"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -55,10 +58,10 @@ func TestRefuseIfCutOff(t *testing.T) {
 		until          time.Time // of the certificate of m3
 		wantRefused    bool
 	}{
-		"valid":                      {self: "m1", restarts: "m1 m3", until: now.Add(time.Hour)},
-		"expired":                    {self: "m1", restarts: "m1", until: now.Add(-time.Hour), wantRefused: true},
-		"expired, and all restart":   {self: "m1", restarts: "m1 m3", until: now.Add(-time.Hour), wantRefused: true},
-		"expired on the one asked":   {self: "m3", restarts: "m1", until: now.Add(-time.Hour), wantRefused: true},
+		"valid":                         {self: "m1", restarts: "m1 m3", until: now.Add(time.Hour)},
+		"expired":                       {self: "m1", restarts: "m1", until: now.Add(-time.Hour), wantRefused: true},
+		"expired, and all restart":      {self: "m1", restarts: "m1 m3", until: now.Add(-time.Hour), wantRefused: true},
+		"expired on the one asked":      {self: "m3", restarts: "m1", until: now.Add(-time.Hour), wantRefused: true},
 		"expired, and only it restarts": {self: "m1", restarts: "m3", until: now.Add(-time.Hour)},
 	} {
 		srv, client := certified(t, now.Add(-24*time.Hour), c.until)
@@ -69,5 +72,38 @@ func TestRefuseIfCutOff(t *testing.T) {
 		if (err != nil) != c.wantRefused {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestRenewalEndsTheWarning(t *testing.T) {
+	now := time.Now()
+	overdue, _ := certified(t, now.Add(-time.Hour), now.Add(time.Minute))
+	renewed, _ := certified(t, now.Add(-time.Hour), now.Add(time.Hour))
+	var inUse atomic.Pointer[tls.Certificate]
+	inUse.Store(&overdue.TLS.Certificates[0])
+
+	srv := httptest.NewUnstartedServer(nil)
+	srv.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return &tls.Config{Certificates: []tls.Certificate{*inUse.Load()}}, nil
+	}}
+	srv.StartTLS()
+	defer srv.Close()
+	others := peer.NewOthers("m1", peer.NewClient(nil, ""), nil, nil)
+	warns := func() bool {
+		return others.DueCertificates(t.Context(), []cluster.Member{{ID: "m3", Addr: srv.URL, Healthy: true}})()["m3"] != nil
+	}
+
+	for !warns() && time.Since(now) < 20*time.Second { // a busy machine may miss the time limit of an inspection
+		time.Sleep(100 * time.Millisecond)
+	}
+	if !warns() {
+		t.Fatal("the overdue certificate causes no warning")
+	}
+	inUse.Store(&renewed.TLS.Certificates[0])
+	for warns() {
+		if time.Since(now) > 50*time.Second {
+			t.Fatal("the warning outlasts the renewal")
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
