@@ -51,7 +51,8 @@ func KeepsAHost(inUse, next *Set) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %s is for none of the hosts of the certificate in use (%s); "+
-		"if that is intended, stop the server and start it again", ErrRejected, next.Files.Cert, strings.Join(oldHosts, ", "))
+		"if that is intended, stop the server and start it again",
+		ErrRejected, next.Files.Cert, strings.Join(oldHosts, ", "))
 }
 
 func hostsOf(cert *x509.Certificate) []string {
