@@ -5,18 +5,57 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade"
 )
+
+// reboot stops a member on request, and waits for its next process.
+func (d *drill) reboot(id string) {
+	process := d.process(id)
+	process.Terminate()
+	process.End()
+	d.sleep(2 * time.Second)
+}
+
+const brokenPatch faultKind = "a broken patch"
+
+// withPatchableClients sends each process four requests a second, which fail if it has started with a brokenPatch.
+func withPatchableClients(d *drill, id string, c *upgrade.Config) {
+	meter := traffic.New()
+	c.Restart.Traffic = meter
+	result := d.faultOf(brokenPatch, id, "")
+	go func() {
+		for wait.For(d.Context(), time.Second/4) == nil {
+			meter.Request("get")(result)
+		}
+	}()
+}
+
+// rebootIntoBrokenPatch drains and reboots m2, which then fails all requests. The manual step undoes the patch.
+func rebootIntoBrokenPatch(d *drill) {
+	d.sleep(10 * time.Second)
+	d.inject(brokenPatch, "m2", "")
+	d.exits(CodeOK, "drain m2")
+	d.reboot("m2")
+}
 
 // drainAndStop drains m2 and stops it. The manual step starts it again.
 func drainAndStop(d *drill) {
 	d.exits(CodeOK, "drain m2")
-	d.kill("m2")
+	if d.fleet != nil {
+		d.fleet.Terminate("m2")
+		d.onFix(func() { d.fleet.Start("m2") })
+		return
+	}
+	d.inject(staysDown, "m2", "")
+	d.reboot("m2")
 }
 
 // drainUntilReboot drains m2, and leaves its reboot to the manual step.
 func drainUntilReboot(d *drill) {
 	d.exits(CodeOK, "drain m2")
-	d.onFix(func() { d.restart("m2") })
+	d.onFix(func() { d.reboot("m2") })
 }
 
 func drainScenes() []adviceScene {
@@ -29,7 +68,7 @@ func drainScenes() []adviceScene {
 			enter: func(d *drill) {
 				d.exits(CodeOK, "drain m2")
 				d.cluster.SetDowntime(time.Minute)
-				d.restart("m2")
+				d.reboot("m2")
 			}},
 		{reason: reasons.Drained, name: "beside a member that is down", code: CodeStalled, advice: "manual; status --watch",
 			enter: func(d *drill) {
@@ -41,6 +80,13 @@ func drainScenes() []adviceScene {
 					d.Errorf("the status advises a reboot that would cost the quorum:\n%s", out.text())
 				}
 				d.fix()
+			}},
+		{reason: reasons.RequestsFail, code: CodeWaiting, advice: "manual; restart m2; resume",
+			config: withPatchableClients, enter: rebootIntoBrokenPatch,
+			verify: func(d *drill) {
+				d.fix()
+				d.exits(CodeOK, "", d.release("1.1.0")) // a fix does not wait for the drain
+				d.finishesOn("1.1.0")
 			}},
 		{reason: reasons.DrainOverdue, name: "not stopped", code: CodeWaiting, advice: "manual; status --watch",
 			enter: drainUntilReboot},

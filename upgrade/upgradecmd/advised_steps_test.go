@@ -134,9 +134,15 @@ func (d *drill) follow(s adviceScene, command string, manual bool) {
 	case "latest":
 		d.exits(CodeOK, command)
 		d.finishesOn(before.Feed.Latest)
-	case "start", "retry", "resume":
+	case "start", "retry", "resume", "restart":
 		d.exits(CodeOK, command)
-		d.finishesOn(before.Run.To)
+		if before.RollingRestart.InProgress() {
+			d.until("the end of the restart", func(now api.Status) bool {
+				return situation.RestartSucceeded(now.RollingRestart)
+			})
+		} else {
+			d.finishesOn(before.Run.To)
+		}
 	case "rollback":
 		d.exits(CodeOK, command)
 		target := situation.Target(&before)

@@ -99,7 +99,7 @@ func TestDrainCommand(t *testing.T) {
 
 		waiting := d.launch(d, "drain m3")
 		d.sleep(time.Minute)
-		d.restart("m2")
+		d.reboot("m2")
 		d.ends(waiting, CodeOK, "a drain of m2", "m3 may be stopped now")
 	})
 
@@ -171,7 +171,7 @@ func TestDrainCommand(t *testing.T) {
 
 		deploy := d.launch(d, d.release("1.1.0"))
 		d.sleep(time.Minute)
-		d.restart("m2")
+		d.reboot("m2")
 		d.ends(deploy, CodeOK, "for the drain of m2")
 	})
 
@@ -213,7 +213,7 @@ func TestDrainCommand(t *testing.T) {
 		waiting := d.launch(d, "drain m3")
 		rollback := d.launch(d, "rollback --watch")
 		d.sleep(5 * time.Minute)
-		d.restart("m2")
+		d.reboot("m2")
 
 		d.ends(rollback, CodeOK, "m2 is drained and counts as down", "cancel")
 		d.ends(waiting, CodeOK)
@@ -222,16 +222,15 @@ func TestDrainCommand(t *testing.T) {
 		}
 	})
 
-	enginetest.InBubble(t, "a rollback that leaves the holder out says so, and status advises the repeat", func(t *testing.T) {
+	enginetest.InBubble(t, "a rollback that leaves the holder out says so, and the holder follows", func(t *testing.T) {
 		d := newDrill(t, adviceScene{on: clusterOfFive})
 		d.install("1.1.0")
 		d.exits(CodeOK, "drain m2")
-		d.shows(d.exits(CodeOK, "rollback --watch"), "repeat the rollback once it is back")
+		d.shows(d.exits(CodeOK, "rollback --watch"), "m2 is drained, and rolls back when it returns")
 
-		d.restart("m2")
+		d.reboot("m2")
 		d.sleep(time.Minute)
-		d.shows(d.exits(CodeDrift, "status --exit-code"), "m2 runs 1.1.0, but should run 1.0.0", "upgrade rollback")
-		d.exits(CodeOK, "rollback --watch")
+		d.exits(CodeOK, "status --exit-code")
 		d.finishesOn("1.0.0")
 		if got := d.machine("m2").Installed(); got != "1.0.0" {
 			t.Errorf("m2 has %s", got)

@@ -60,7 +60,7 @@ type Analyzer struct {
 	current *comparison   // nil unless the journal gives this process a role
 
 	// See served_routes.go.
-	expected      rule.Expected
+	expected      expectation
 	expectedNames []string
 	wasReady      bool // at the last sample
 }

@@ -21,11 +21,23 @@ func (a *Analyzer) ServedRoutes() []runstate.ServedRoute {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	routes := a.expected.Unserved()
+	routes := a.expected.open()
 	if !a.primary() {
-		routes = append(routes, a.history.Baseline().ServedRoutes()...)
+		routes = append(routes, servedIn(a.history.Baseline())...)
 	}
 	return routes[:min(len(routes), maxServedRoutes)]
+}
+
+// servedIn returns the routes that work in base, with names that have no text from clients.
+func servedIn(base rule.Baseline) (routes []runstate.ServedRoute) {
+	for _, name := range base.Working() {
+		profile := base.Routes[name]
+		if !profile.Pattern {
+			name = traffic.Mask(name)
+		}
+		routes = append(routes, runstate.ServedRoute{Name: name, Slowest: profile.Slowest})
+	}
+	return routes
 }
 
 // Expect sets the routes that this process has to serve after its restart. It keeps what it has seen so far if they are
@@ -40,7 +52,7 @@ func (a *Analyzer) Expect(routes []runstate.ServedRoute) {
 	defer a.mu.Unlock()
 	if !slices.Equal(names, a.expectedNames) {
 		a.expectedNames = names
-		a.expected = rule.Expect(routes)
+		a.expected = expect(routes)
 		a.c.Meter.Watch(traffic.PreviousProcess, names)
 	}
 }
@@ -49,7 +61,7 @@ func (a *Analyzer) Expect(routes []runstate.ServedRoute) {
 func (a *Analyzer) OnlyFailing() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.expected.OnlyFailing()
+	return a.expected.onlyFailing()
 }
 
 // checkExpected adds one second of traffic to the evidence about the expected routes. The caller holds a.mu.
@@ -59,5 +71,5 @@ func (a *Analyzer) checkExpected(s traffic.Sample, ready bool) {
 	a.wasReady = ready
 
 	excused := starting || a.primary() || time.Now().Before(a.excused)
-	a.expected.Add(s.In(traffic.PreviousProcess), excused)
+	a.expected.add(s.In(traffic.PreviousProcess), excused)
 }

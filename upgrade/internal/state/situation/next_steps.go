@@ -121,7 +121,8 @@ func (p *plan) addForState() {
 
 // whileMemberFails adds the steps for a member that only fails its requests after a restart or reboot.
 func (p *plan) whileMemberFails(member string) {
-	p.add("check the log of "+member+", and undo the patch or setting; then restart it", "restart", member)
+	p.add("check the log of " + member + ", and undo the patch or setting that breaks it")
+	p.add("then restart it", "restart", member)
 	p.add("if those failures are expected, accept it", "resume")
 }
 

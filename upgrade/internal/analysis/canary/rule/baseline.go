@@ -199,3 +199,14 @@ func (b Baseline) FailsSince(earlier Baseline) bool {
 	}
 	return !earlier.Total.alreadyFailing() && b.Total.alreadyFailing()
 }
+
+// Working returns the names of the routes that worked up to the last requests in b, the busiest first.
+func (b Baseline) Working() []string {
+	names := slices.DeleteFunc(b.Watched(), func(name string) bool {
+		p := b.Routes[name]
+		recent := p.Idle < b.Total.Idle+limits.BaselineSeconds
+		return name == traffic.Other || !recent || !p.usable() || p.alreadyFailing()
+	})
+	slices.SortStableFunc(names, func(x, y string) int { return cmp.Compare(b.Routes[y].Recent, b.Routes[x].Recent) })
+	return names
+}

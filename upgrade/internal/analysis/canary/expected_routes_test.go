@@ -1,4 +1,4 @@
-package rule
+package canary
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 )
 
 func TestExpectedRoutes(t *testing.T) {
@@ -39,16 +40,16 @@ func TestExpectedRoutes(t *testing.T) {
 		"a long poll":                  {first: "h.........", slowest: 30 * time.Second},
 		"a stream":                     {first: "hsssssssss"},
 	} {
-		expected := Expect([]runstate.ServedRoute{{Name: "first", Slowest: c.slowest}, {Name: "second"}})
+		expected := expect([]runstate.ServedRoute{{Name: "first", Slowest: c.slowest}, {Name: "second"}})
 		for i, letter := range c.first {
 			routes := map[string]traffic.Counts{"first": seconds[letter]}
 			if c.second != "" {
 				routes["second"] = seconds[rune(c.second[i])]
 			}
-			expected.Add(traffic.Sample{Routes: routes}, i < c.excused)
+			expected.add(traffic.Sample{Routes: routes}, i < c.excused)
 		}
 
-		if failing := expected.OnlyFailing(); (len(failing) > 0) != c.held {
+		if failing := expected.onlyFailing(); (len(failing) > 0) != c.held {
 			t.Errorf("%s: the failing routes are %q", name, failing)
 		}
 	}
@@ -58,7 +59,7 @@ func TestServedRoutes(t *testing.T) {
 	good := traffic.Counts{Begun: 1, Good: 1, Pattern: true}
 	failed := traffic.Counts{Begun: 1, Failed: 1, Pattern: true}
 
-	var history History
+	var history rule.History
 	add := func(count int, routes map[string]traffic.Counts) {
 		for range count {
 			history.Add(traffic.Sample{Routes: routes}, true)
@@ -70,7 +71,7 @@ func TestServedRoutes(t *testing.T) {
 	add(1000, nil) // a drained member may wait long for its reboot
 
 	want := []runstate.ServedRoute{{Name: "GET /busy"}, {Name: traffic.Mask("GET /learned")}}
-	if diff := cmp.Diff(want, history.Baseline().ServedRoutes()); diff != "" {
+	if diff := cmp.Diff(want, servedIn(history.Baseline())); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -1,7 +1,6 @@
-package rule
+package canary
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -10,29 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// ServedRoutes returns the routes that worked up to the last requests in b, the busiest first. Their names have no text
-// from clients.
-func (b Baseline) ServedRoutes() (served []runstate.ServedRoute) {
-	names := b.Watched()
-	slices.SortStableFunc(names, func(x, y string) int { return cmp.Compare(b.Routes[y].Recent, b.Routes[x].Recent) })
-
-	for _, name := range names {
-		p := b.Routes[name]
-		recent := p.Idle < b.Total.Idle+limits.BaselineSeconds
-		if name == traffic.Other || !recent || !p.usable() || p.alreadyFailing() {
-			continue
-		}
-
-		if !p.Pattern {
-			name = traffic.Mask(name)
-		}
-		served = append(served, runstate.ServedRoute{Name: name, Slowest: p.Slowest})
-	}
-	return served
-}
-
-// Expected tracks the routes that the previous process served, until each has had a success. The zero value has none.
-type Expected struct {
+// An expectation tracks the routes that the previous process served, until each has had a success. The zero value has none.
+type expectation struct {
 	unserved []*expectedRoute
 	served   bool // some route has had a success
 }
@@ -46,16 +24,16 @@ type expectedRoute struct {
 	waited       time.Duration // for how long there have been any
 }
 
-// Expect returns an Expected for routes.
-func Expect(routes []runstate.ServedRoute) (e Expected) {
+// expect returns the expectation that routes are served.
+func expect(routes []runstate.ServedRoute) (e expectation) {
 	for _, route := range routes {
 		e.unserved = append(e.unserved, &expectedRoute{ServedRoute: route})
 	}
 	return e
 }
 
-// Add adds one second of traffic, which must be counted by the expected routes. If excused, only successes count.
-func (e *Expected) Add(s traffic.Sample, excused bool) {
+// add adds one second of traffic, which must be counted by the expected routes. If excused, only successes count.
+func (e *expectation) add(s traffic.Sample, excused bool) {
 	before := len(e.unserved)
 	e.unserved = slices.DeleteFunc(e.unserved, func(r *expectedRoute) bool { return s.Routes[r.Name].Works() })
 	e.served = e.served || len(e.unserved) < before
@@ -76,17 +54,17 @@ func (e *Expected) Add(s traffic.Sample, excused bool) {
 	}
 }
 
-// Unserved returns the routes that have had no success.
-func (e *Expected) Unserved() (routes []runstate.ServedRoute) {
+// open returns the routes that have had no success.
+func (e *expectation) open() (routes []runstate.ServedRoute) {
 	for _, r := range e.unserved {
 		routes = append(routes, r.ServedRoute)
 	}
 	return routes
 }
 
-// OnlyFailing returns the names of the routes whose requests have only failed or hung, and that are still being tried.
+// onlyFailing returns the names of the routes whose requests have only failed or hung, and that are still being tried.
 // Rejections, such as 4xx, do not count.
-func (e *Expected) OnlyFailing() (names []string) {
+func (e *expectation) onlyFailing() (names []string) {
 	for _, r := range e.unserved {
 		byChance := r.failures == 1 && e.served
 		fails := r.failures > 0 && !byChance && r.sinceFailure <= limits.MaxTrafficWait
