@@ -123,6 +123,9 @@ func (m *model) judge(before uint32, w *world) string {
 
 	cancels := run.Status == tracking.Failed && old.Status != run.Status && run.Reason == "Cancelled"
 	removesCancelled := run.Status == tracking.None && old.Reason == "Cancelled"
+	if run.Restart != nil { // a rolling restart or drain has begun since the end of the run
+		removesCancelled = false
+	}
 	if cancels || removesCancelled {
 		return m.checkCancellation(w)
 	}

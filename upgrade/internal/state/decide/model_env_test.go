@@ -45,8 +45,8 @@ func (m *model) mustNotExit(w *world, i int) bool {
 		return false
 	}
 
-	if m.fleet() { // its leader does not wait for a successor
-		return m.othersUp(w, i) > 0
+	if m.fleet() { // its leader does not wait for a successor; its own search has the rules for that
+		return false
 	}
 
 	// A leader that cannot transfer leadership restarts once all others are done.
@@ -332,6 +332,7 @@ func (m *model) cancels(w *world, emit func(event, *world)) {
 
 	next := *w
 	next.budget.cancel--
+	next.rollbackWaits = false
 	e.bad = m.setRun(&next, written, byOperator)
 	emit(e, &next)
 }

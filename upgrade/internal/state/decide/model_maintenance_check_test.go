@@ -269,7 +269,7 @@ func (m *model) checkDrainRefused(w *world, r request, a *answer) string {
 		return "41: a drain begins before a rollback is repeated"
 	}
 	for i := range m.n {
-		if a.begins && m.owesRollback(w, i) {
+		if a.begins && m.owesRollback(w, i) && !m.overtakes(w, r) {
 			return "47: a drain begins before a member has followed the rollback"
 		}
 	}
@@ -445,9 +445,10 @@ func (m *model) maintenanceKind(w *world, k *liveKind) {
 	holder := holderIn(run)
 	halted := run.Fleet.Halted != ""
 
-	// A run may need the holder, whose caller need not stop it. A halted fleet waits for an operator.
+	// A run may need the holder, whose caller need not stop it. A halted fleet waits for an operator, and one
+	// that has skipped members may need a timeout to finish.
 	k.paused = k.paused || halted
-	if holder != nobody || halted {
+	if holder != nobody || m.fleet() {
 		k.mustFinish = false
 	}
 

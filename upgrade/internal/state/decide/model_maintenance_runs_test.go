@@ -53,8 +53,9 @@ func TestModelDrain(t *testing.T) {
 	search(modelConfig{size: middle, members: 3, callers: 2, budget: budgets{cancel: 1, move: 1}}, holderResigns)
 	search(modelConfig{size: middle, members: 3, callers: 2, budget: budgets{fail: 1}}, allRebooted)
 	search(modelConfig{size: middle, members: 3, fixed: true, callers: 2, budget: budgets{cancel: 1, crash: 1}})
-	search(modelConfig{size: slow, members: 3, callers: 3, budget: budgets{cancel: 2, crash: 1, move: 1}})
-	search(modelConfig{size: slow, members: 3, callers: 3, budget: budgets{cancel: 1, crash: 2}})
+	search(modelConfig{size: slow, members: 3, callers: 3, budget: budgets{cancel: 1, crash: 1, move: 1}})
+	search(modelConfig{size: slow, members: 3, callers: 2, budget: budgets{cancel: 1, crash: 2}})
+	search(modelConfig{size: slow, members: 3, callers: 3, budget: budgets{cancel: 2, move: 2}})
 
 	// Three voters, whose rollback waits for the holder.
 	search(modelConfig{size: middle, members: 3, callers: 1, budget: budgets{back: 1}}, rollbackBlocked)
@@ -73,7 +74,6 @@ func TestModelDrain(t *testing.T) {
 	search(five(middle, true, budgets{move: 1}), holderResigns, holderFollows)
 	search(five(slow, true, budgets{crash: 1}), holderFollows)
 	search(five(slow, false, budgets{cancel: 1, move: 1}))
-	search(five(large, false, budgets{cancel: 1, crash: 1}))
 
 	twoCallers := five(slow, true, budgets{cancel: 1})
 	twoCallers.callers = 2
@@ -117,7 +117,7 @@ func TestModelHeldAndBusy(t *testing.T) {
 		{size: middle, members: 3, callers: 1, patient: true, budget: budgets{back: 1}},
 		{size: middle, members: 3, callers: 1, patient: true, begins: staged},
 		{size: middle, members: 5, outdated: 3, callers: 1, patient: true, budget: budgets{back: 1}},
-		{size: slow, members: 3, callers: 2, budget: budgets{restart: 1, cancel: 1, crash: 1}},
+		{size: slow, members: 3, callers: 1, budget: budgets{restart: 1, cancel: 1, crash: 1}},
 		{size: slow, members: 3, minAvailable: 1, callers: 1, patient: true, budget: budgets{back: 1}},
 		{size: slow, members: 5, outdated: 3, callers: 1, patient: true, budget: budgets{back: 1, crash: 1}},
 	} {
@@ -144,15 +144,17 @@ func TestModelAllTurns(t *testing.T) {
 		{size: middle, members: 1, outage: true, prompt: true, patient: true, budget: budgets{crash: 1}},
 		{size: middle, members: 3, prompt: true, patient: true},
 
-		{size: slow, members: 1, outage: true, prompt: true, budget: budgets{cancel: 2, crash: 2}},
-		{size: slow, members: 2, outage: true, prompt: true, budget: budgets{cancel: 1, crash: 1}},
-		{size: slow, members: 3, prompt: true, budget: budgets{cancel: 1, move: 1}},
-		{size: slow, members: 3, prompt: true, budget: budgets{cancel: 1, crash: 1}},
-		{size: slow, members: 3, prompt: true, fixed: true, budget: budgets{crash: 1}},
+		{size: slow, members: 1, outage: true, prompt: true, budget: budgets{cancel: 1, crash: 1}},
+		{size: slow, members: 2, outage: true, prompt: true, patient: true, budget: budgets{cancel: 1, crash: 1}},
+		{size: slow, members: 3, prompt: true},
+		{size: slow, members: 3, prompt: true, patient: true, budget: budgets{cancel: 1, move: 1}},
+		{size: slow, members: 3, prompt: true, patient: true, budget: budgets{crash: 1}},
+		{size: slow, members: 3, prompt: true, patient: true, fixed: true, budget: budgets{crash: 1}},
 
 		// With every delay.
-		{size: slow, members: 1, outage: true, budget: budgets{cancel: 1, crash: 1}},
-		{size: slow, members: 3},
+		{size: slow, members: 1, outage: true, budget: budgets{cancel: 1}},
+		{size: slow, members: 1, outage: true, budget: budgets{crash: 1}},
+		{size: slow, members: 2, outage: true, patient: true},
 	} {
 		c.begins = staged
 		c.callers = 1

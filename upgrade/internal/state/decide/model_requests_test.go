@@ -210,10 +210,11 @@ func (m *model) maintenance(w *world, emit func(event, *world)) {
 	}
 }
 
-// evicts emits the eviction of member i, which is down, from a fleet. The search of fleets evicts members in their
-// turns too.
+// evicts emits the eviction of member i, which is down, from a fleet. Beside a rollback, only the holder is evicted:
+// the search of fleets has the others.
 func (m *model) evicts(w world, i int, emit func(event, *world)) {
-	if m.fleet() && w.in(i) && w.m[i].at == isDead {
+	mayBeEvicted := m.budget.back == 0 || m.holder(&w) == i
+	if m.fleet() && w.in(i) && w.m[i].at == isDead && mayBeEvicted {
 		w.out |= 1 << i
 		emit(event{kind: "is evicted", who: i, by: byOthers}, &w)
 	}
