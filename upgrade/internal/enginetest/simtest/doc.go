@@ -33,6 +33,8 @@
 //   - Once faults stop, every run ends within its time limits, and a run started afterwards finishes without reaching
 //     any.
 //
+// sim_maintenance_check.go adds the invariants of rolling restarts and drains.
+//
 // # Determinism
 //
 // The members' calls to the record, the membership, the archives, the files and the application run one at a time,

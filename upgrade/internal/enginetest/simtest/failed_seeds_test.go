@@ -92,6 +92,20 @@ var failedSeeds = []failedSeed{
 		},
 		shows: preparesFromOlderView,
 	},
+	{
+		cause:    "a busy member releases its turn in an upgrade",
+		seeds:    []uint64{26},
+		replay:   replayMaintenance,
+		scenario: scriptedMaintenance(3, busyAtFirst),
+		shows:    busyInUpgrade,
+	},
+	{
+		cause:    "the binary of a finished rollback keeps crashing",
+		seeds:    []uint64{32},
+		replay:   replayMaintenance,
+		scenario: scriptedMaintenance(1, crashAfterRollback),
+		shows:    rollbackUndone,
+	},
 }
 
 func TestFailedSeeds(t *testing.T) {
@@ -144,6 +158,18 @@ func scripted(members int, scripts ...func(*world)) func(*testing.T) outcome {
 	}
 	return func(t *testing.T) outcome {
 		return Sim{Seed: 1, Members: members, Calm: true}.run(t, slices.Concat(scripts, []func(*world){awaitCalm})...)
+	}
+}
+
+// scriptedMaintenance returns the scenario in which script changes a calm cluster with the hooks of maintenance. The
+// script ends the simulation.
+func scriptedMaintenance(members int, script func(*world)) func(*testing.T) outcome {
+	return func(t *testing.T) outcome {
+		return Sim{Seed: 1, Members: members, Calm: true, Maintenance: true}.run(t, func(w *world) {
+			w.rolledBackMidRun = true
+			w.exam.taken = true
+			script(w)
+		})
 	}
 }
 
@@ -330,6 +356,31 @@ func retryBesideStaleLoop(w *world) {
 			}
 		})
 	})
+}
+
+// busyAtFirst keeps the first member of an upgrade busy until another has its turn.
+func busyAtFirst(w *world) {
+	w.machines["m2"].busy = true
+	w.once(func() bool { return w.run.Turn("m3") != nil }, func() { w.over = true })
+}
+
+// crashAfterRollback rolls back a server, and kills it until it has returned to the newer binary.
+func crashAfterRollback(w *world) {
+	m := w.machines["m1"]
+	w.operatorCommand = func(run runstate.Run) string {
+		switch {
+		case run.Kind == tracking.KindRollback && run.Status == tracking.Failed:
+			w.over = true
+		case run.Status != tracking.Finished:
+			return w.nextCommand(run)
+		case run.Kind != tracking.KindRollback:
+			return "rollback"
+		case m.proc != nil && m.proc.version == versions[0] && m.journalHas(`"running":true`):
+			m.proc.die("killed")
+			w.superviseLocked(m)
+		}
+		return ""
+	}
 }
 
 // loseRollback has a fleet upgrade and roll back, and then reverts its database to the middle of that rollback.

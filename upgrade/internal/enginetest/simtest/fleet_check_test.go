@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // The invariants of a simulated fleet, numbered as in the state search of package decide:
@@ -53,6 +54,7 @@ func (f *fleetSim) rewind(run runstate.Run) {
 		if t := run.Turn(s.id); t == nil || !inTrial(*t) {
 			s.owes = ""
 		}
+		s.mayStop = situation.Holder(run.Restart) == s.id && s.mayStop
 	}
 }
 
@@ -90,6 +92,7 @@ func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
 	}
 	f.checkTurns(p, old, now)
 	f.checkSlots(old, now)
+	f.checkMaintenance(p, old, now)
 	if old.Status != now.Status && old.ID == now.ID {
 		f.checkEnd(old, now)
 	}
@@ -153,7 +156,9 @@ func (f *fleetSim) owing(run runstate.Run) *server {
 func (f *fleetSim) spares(view []cluster.Member, id string) bool {
 	serving := 0
 	for _, m := range view {
-		if s := f.server(string(m.ID)); s.id != id && m.Healthy && (s.gone || !s.trial && versionAt(s.path) != f.bad) {
+		s := f.server(string(m.ID))
+		staysUp := s.id != id && m.Healthy && !s.mayStop
+		if staysUp && (s.gone || !s.trial && versionAt(s.path) != f.bad) {
 			serving++
 		}
 	}
@@ -244,6 +249,9 @@ func (f *fleetSim) settled() error {
 	r, living := f.run, f.serversWhere(func(s *server) bool { return !s.gone })
 	if r.Status == tracking.Working || r.Status == tracking.Staging || r.Fleet.Halted != "" {
 		return fmt.Errorf("F9: run %s is %q, halted: %q", r.ID, r.Status, r.Fleet.Halted)
+	}
+	if r.Restart.InProgress() {
+		return fmt.Errorf("F9: %s", describeRestart(r.Restart, r.Restart))
 	}
 	var wrong error
 	for _, s := range living {

@@ -114,6 +114,8 @@ func (f *fleetSim) wanted() string {
 			return "resume"
 		}
 		return ""
+	case f.helpDrain() != "":
+		return f.helpDrain()
 	case len(f.goals) == 0 && !decide.UnderWay(&r) && r.Fleet.Target.Digest == "" &&
 		f.archives[r.Fleet.Target.Version] != nil:
 		return supply

@@ -36,6 +36,10 @@ type server struct {
 	owes       string        // the run in whose turn it has restarted, until it is accepted
 	ran        []string      // the versions that it has run
 	rolledBack []string      // the versions that it has rolled back
+
+	calling bool // "drain && reboot" is running on its machine
+	mayStop bool // its absence is reserved, and its machine has yet to reboot
+	reboots int
 }
 
 // A fleetProcess is a server's process, from one start until it dies.
@@ -99,6 +103,7 @@ func (s *server) boot() {
 		return
 	}
 	if err == nil {
+		enginetest.GuardOf(p.started).MachineBoot = fmt.Sprint(s.id, " boot ", s.reboots)
 		p.Orchestrator, err = upgrade.New(p.config())
 	}
 	if err != nil {
@@ -177,12 +182,20 @@ func (p *fleetProcess) restartAfter(d time.Duration) {
 }
 
 func (p *fleetProcess) restarts() {
-	if !p.dead {
-		p.s.f.checkRestart(p.s)
-		p.s.trial = true
-		// Some restarts miss their heartbeats, and others look healthy throughout.
-		p.restartAfter(p.s.takes(2 * fleetSilence))
+	if p.dead {
+		return
 	}
+
+	s := p.s
+	if sameBinary := versionAt(s.path) == p.version; sameBinary && s.f.restartsInRollingRestart(s) {
+		s.f.note(s.id, "restarts in a rolling restart")
+	} else {
+		s.f.checkRestart(s)
+		s.trial = true
+	}
+
+	// Some restarts miss their heartbeats, and others look healthy throughout.
+	p.restartAfter(s.takes(2 * fleetSilence))
 }
 
 // restartAfterRollback simulates the exec of the previous binary after a local rollback.

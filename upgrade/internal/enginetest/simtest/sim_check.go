@@ -91,6 +91,8 @@ func (w *world) checkCall(o *op) {
 		if !m.selfStopped && !p.rollingBack {
 			w.violate("4: %s of %s without a restart that was granted", o.what, p.name)
 		}
+	case "transfer":
+		w.checkSuccessor(p, o.key)
 	case "forget":
 		w.checkForgets(p)
 	case "delete":
@@ -157,6 +159,8 @@ func (w *world) sawMembers(ctx context.Context, p *process, all []cluster.Member
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p.members = slices.Clone(all)
+	reader, _ := ctx.Value(caller{}).(string)
+	p.membersRead[reader] = p.members
 	// A read without a caller comes from the control loop, not from an API request.
 	if ctx.Value(caller{}) == nil {
 		p.own.members = p.members
@@ -217,9 +221,10 @@ func (p *process) hasClaimed() bool {
 
 // swapped is called after p's compare-and-swap on the record. If that succeeded, it checks the new value against the
 // invariants, and updates the simulation's copy.
-func (w *world) swapped(p *process, key string, value []byte, err error) {
+func (w *world) swapped(ctx context.Context, p *process, key string, value []byte, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	p.writer, _ = ctx.Value(caller{}).(string)
 	if err != nil {
 		if !errors.Is(err, tracking.ErrConflict) {
 			w.log.add(p.name, "swap %s: %v", key, err)
@@ -239,6 +244,7 @@ func (w *world) swapped(p *process, key string, value []byte, err error) {
 			w.onSwap(p, r)
 		}
 		w.checkSwap(p, w.run, r)
+		w.checkRestartSwap(p, w.run, r)
 		if r.Waiting != nil && r.Waiting.Reason == reasons.OnTrial {
 			w.seen["a run waits for a trial"]++
 		}
@@ -284,7 +290,7 @@ func (w *world) checkEnd() bool {
 		}
 		if m.proc == nil {
 			w.violate("L: %s does not run at the end", m.name)
-		} else if m.proc.drained != 0 {
+		} else if m.proc.drained != 0 || m.proc.failsHealthRoute() {
 			w.violate("17: %s keeps its clients out", m.name)
 		}
 		if m.trial.on {

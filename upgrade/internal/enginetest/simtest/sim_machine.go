@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/features"
+	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -61,6 +62,8 @@ type machine struct {
 
 	beforeCommit  string   // the version installed before the last call of Commit
 	everInstalled []string // all versions that were installed here
+
+	upkeep
 }
 
 // A process is a machine's server from one start until it dies.
@@ -92,6 +95,13 @@ type process struct {
 	readyAt    time.Time     // the start of its current period of readiness, or zero
 	longest    time.Duration // its longest earlier period of readiness
 	everSynced bool
+
+	started       *upgrade.Started
+	terminating   bool                        // it was asked to stop
+	meter         *traffic.Meter              // only with Sim.Maintenance
+	failsRequests bool                        // it has started with a bad patch
+	membersRead   map[string][]cluster.Member // the member list that each request, or "" for the loop, last read
+	writer        string                      // the request that makes the current swap, or "" for the loop
 }
 
 var errKilled = errors.New("killed")
@@ -188,6 +198,7 @@ func (m *machine) boot() {
 	p := &process{
 		m: m, name: fmt.Sprintf("%s#%d", m.name, m.boots), version: version, digest: string(archive.DigestOf([]byte(script(version)))),
 		gone: make(chan struct{}), ended: make(chan struct{}), own: loopView{readAt: map[string]time.Time{}},
+		membersRead: map[string][]cluster.Member{},
 	}
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
 	booting := true
@@ -212,7 +223,7 @@ func (m *machine) boot() {
 		w.violate("%s cannot be started: %v", m.name, err)
 		return
 	}
-	p.boot = started.BootID
+	p.boot, p.started = started.BootID, started
 	c := upgrade.Config{
 		Started: started, Archives: m.blobs, Cluster: w.cluster.Membership(m.name), Tracking: w.cluster.Record(m.name),
 		AllowUnsigned: true, Logger: hclog.NewNullLogger(), MemberTimeout: w.memberTimeout, PeerClient: &http.Client{Transport: network{p}},
@@ -225,6 +236,9 @@ func (m *machine) boot() {
 			Check:   func(context.Context, string) error { return nil },
 			Restart: func(context.Context, string) error { return nil },
 		},
+	}
+	if w.sim.Maintenance {
+		p.configureUpkeep(&c)
 	}
 	if w.sim.Configure != nil {
 		w.sim.Configure(m.name, &c)
@@ -251,6 +265,9 @@ func (m *machine) boot() {
 		defer w.mu.Unlock()
 		switch {
 		case p.dead:
+		case p.terminating:
+			p.die("it was asked to stop")
+			w.superviseLocked(m)
 		case p.err != nil && m.selfStopped: // the restart failed, so the application exits
 			p.die(p.err.Error())
 			w.superviseLocked(m)

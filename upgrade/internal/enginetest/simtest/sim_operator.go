@@ -76,8 +76,6 @@ func (w *world) ask(p *process, what string, then func()) {
 	}
 	w.log.add(p.name, "is asked to %s %s", what, versions[w.target])
 	version, outage := versions[w.target], w.outage
-	w.asks++
-	who := fmt.Sprintf("%s %d", what, w.asks)
 	var gone []string
 	for _, m := range w.currentMembers() {
 		if m.proc == nil {
@@ -93,29 +91,7 @@ func (w *world) ask(p *process, what string, then func()) {
 	if w.calm && w.stuck() || w.badOnTrial() { // a server is never ready, and the release may fix that
 		skip = append(skip, "server-ready")
 	}
-	w.calls.Go(func() {
-		returned := false
-		var err error
-		defer func() {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			if !returned {
-				err = errGone
-			}
-			var refusal *upgrade.Refusal
-			if errors.As(err, &refusal) &&
-				(refusal.Reason == reasons.TwoVoters || refusal.Reason == reasons.QuorumAtRisk && w.voters() < 3) {
-				w.outage = true // the operator accepts the outage after this warning
-			}
-			w.log.add(p.name, "%s: %v", what, err)
-			w.seen[what]++
-			if back {
-				w.rollbacks--
-			}
-			then()
-		}()
-		ctx, cancel := context.WithTimeout(context.WithValue(p.ctx, caller{}, who), 15*time.Minute)
-		defer cancel()
+	send := func(ctx context.Context) (err error) {
 		switch what {
 		case "stage":
 			_, err = p.Stage(ctx, bytes.NewReader(w.archives[version].bytes), api.StageOptions{By: "jane", Size: -1})
@@ -138,7 +114,39 @@ func (w *world) ask(p *process, what string, then func()) {
 		case "unstage":
 			err = p.Unstage(ctx, api.UnstageOptions{By: "joe"})
 		}
-		returned = true
+		return err
+	}
+	w.request(p, what, send, func(err error) {
+		w.log.add(p.name, "%s: %v", what, err)
+		w.seen[what]++
+		if back {
+			w.rollbacks--
+		}
+		then()
+	})
+}
+
+// request calls send in the background, as the request what to p, and afterwards calls then with the mutex held.
+func (w *world) request(p *process, what string, send func(context.Context) error, then func(error)) {
+	w.asks++
+	who := fmt.Sprintf("%s %d", what, w.asks)
+
+	w.calls.Go(func() {
+		err := errGone // unless send returns
+		defer func() {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			var refusal *upgrade.Refusal
+			if errors.As(err, &refusal) &&
+				(refusal.Reason == reasons.TwoVoters || refusal.Reason == reasons.QuorumAtRisk && w.voters() < 3) {
+				w.outage = true // the operator accepts the outage after this warning
+			}
+			then(err)
+		}()
+
+		ctx, cancel := context.WithTimeout(context.WithValue(p.ctx, caller{}, who), 15*time.Minute)
+		defer cancel()
+		err = send(ctx)
 	})
 }
 
@@ -154,7 +162,8 @@ func (w *world) drive(now time.Time) (done bool) {
 	w.nextDrive = now.Add(w.between(time.Second, 5*time.Second))
 	run := w.run
 	if !w.calm {
-		if run.Status == tracking.Finished || run.Status == tracking.Failed || w.faultsLeft == 0 {
+		over := run.Status == tracking.Finished || run.Status == tracking.Failed || w.faultsLeft == 0
+		if over && !w.maintaining() {
 			w.idle++
 		}
 		if w.faultsLeft == 0 && w.idle > 5 || w.idle > 60 || now.Sub(w.log.begin) > horizon {
@@ -313,6 +322,9 @@ func describeWaiting(r runstate.Run) string {
 	}
 	if r.Waiting != nil {
 		s += ", waiting: " + r.Waiting.Message
+	}
+	if r.Restart.InProgress() {
+		s += ", " + describeRestart(r.Restart, r.Restart)
 	}
 	return s
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // statusTransitions lists the statuses that may follow each status of a run.
@@ -22,7 +23,12 @@ var statusTransitions = map[tracking.Status][]tracking.Status{
 	tracking.Failed:   {tracking.None, tracking.Staging, tracking.Working},
 }
 
-const lateTakeover = "a member takes over after it has seen another leader"
+// Events that the tests look for.
+const (
+	lateTakeover   = "a member takes over after it has seen another leader"
+	busyInUpgrade  = "a busy member releases its turn"
+	rollbackUndone = "a finished rollback fails, because a member has returned"
+)
 
 // checkSwap checks that p's change of the run from old to now is a legal transition. The simulation calls it for every
 // write of the run. Run.Boot identifies the coordinating process, and Run.Takeover counts how often that has changed.
@@ -44,7 +50,12 @@ func (w *world) checkSwap(p *process, old, now runstate.Run) {
 	untouched := !same && old.GoesBack() && now.Phase == "untouched" && now.Status == tracking.Finished
 	// A rollback may also replace a staging run.
 	back := !same && now.Kind == tracking.KindRollback && now.Status == tracking.Working
-	if old.Status != now.Status && !slices.Contains(statusTransitions[old.Status], now.Status) && !untouched && !back {
+	undone := same && w.undoesFinishedRollback(old, now)
+	if undone {
+		w.seen[rollbackUndone]++
+	}
+	usual := old.Status == now.Status || slices.Contains(statusTransitions[old.Status], now.Status)
+	if !usual && !untouched && !back && !undone {
 		w.violate("11: status goes from %q to %q", old.Status, now.Status)
 	}
 	begins := old.Status == tracking.Failed && now.RetryOf == old.ID
@@ -58,7 +69,8 @@ func (w *world) checkSwap(p *process, old, now runstate.Run) {
 		w.violate("11: run %s was %q, and works again", now.ID, old.Status)
 	}
 	w.checkCommitted(old, now)
-	if same && (old.Status == tracking.Finished || old.Status == tracking.Failed) && now.FinalState != old.FinalState {
+	hadEnded := old.Status == tracking.Finished || old.Status == tracking.Failed
+	if same && hadEnded && now.FinalState != old.FinalState && !undone {
 		w.violate("11: run %s had ended with %q, and now with %q", old.ID, old.FinalState, now.FinalState)
 	}
 	w.checkTranscript(old, now)
@@ -69,6 +81,8 @@ func (w *world) checkSwap(p *process, old, now runstate.Run) {
 		}
 		if old.GoesBack() {
 			w.checkFollowingRollback(old, now)
+		} else if now.Kind == tracking.KindRollback && p.writer == "" {
+			w.checkRollbackOnReturn(p, old, now)
 		} else if now.Kind == tracking.KindRollback && now.RetryOf == "" {
 			w.checkRollbackTarget(now)
 		}
@@ -96,6 +110,16 @@ func (w *world) checkSwap(p *process, old, now runstate.Run) {
 			w.checkDropped(p, old, now, t)
 		}
 	}
+}
+
+// undoesFinishedRollback reports whether now fails the finished rollback old, because the restored binary has kept
+// crashing on a member, which has returned to the newer one.
+func (w *world) undoesFinishedRollback(old, now runstate.Run) bool {
+	finishedRollback := old.Kind == tracking.KindRollback && old.Status == tracking.Finished
+	if !finishedRollback || now.Status != tracking.Failed || now.Reason != reasons.PutBack {
+		return false
+	}
+	return w.machines[now.FailedMember].rolledBackAt.After(old.Started)
 }
 
 // checkTranscript checks that a run's event log only grows, and gets a line for every change of status.
@@ -218,7 +242,7 @@ func (w *world) checkSafeToStop(gate string, p *process, member string) {
 	if len(p.members) == 1 {
 		return
 	}
-	err := cluster.SafeToStop(p.members, cluster.MemberID(member))
+	err := cluster.SafeToStop(w.withReservedDown(p.members), cluster.MemberID(member))
 	if err != nil && w.plan.Rules.AllowOutage {
 		err = nil
 		for _, m := range p.members {
@@ -238,6 +262,10 @@ func (w *world) checkSafeToStop(gate string, p *process, member string) {
 func (w *world) checkDropped(p *process, old, now runstate.Run, t tracking.Turn) {
 	coordinator, own := p.boot == old.Boot, p.m.name == t.Member
 	ok, beforeRestart := false, []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared}
+	releasedAsBusy := now.Lines > old.Lines && now.Log[len(now.Log)-1].Type == decide.LineBusy
+	if releasedAsBusy {
+		w.seen[busyInUpgrade]++
+	}
 	switch {
 	case now.Status != tracking.Working:
 		ok = true // the run ends with all its turns
@@ -247,11 +275,11 @@ func (w *world) checkDropped(p *process, old, now runstate.Run, t tracking.Turn)
 		ok = true // an alarm revokes the turns that have no permission to restart
 	case t.State == tracking.Granted:
 		gone := !slices.ContainsFunc(p.own.members, func(m cluster.Member) bool { return string(m.ID) == t.Member && m.Healthy })
-		ok = coordinator && (old.Wish == tracking.Cancel || gone)
+		ok = coordinator && (old.Wish == tracking.Cancel || gone) || own && releasedAsBusy
 	case t.State == tracking.Claimed:
-		ok = own && old.Wish == tracking.Cancel
+		ok = own && (old.Wish == tracking.Cancel || releasedAsBusy)
 	case t.State == tracking.Prepared:
-		ok = own && (old.Wish == tracking.Cancel || p.transferUnsupported)
+		ok = own && (old.Wish == tracking.Cancel || p.transferUnsupported || releasedAsBusy)
 	case t.State == tracking.Rejoining:
 		ok = coordinator && old.Wish == tracking.Cancel
 	}
@@ -262,7 +290,7 @@ func (w *world) checkDropped(p *process, old, now runstate.Run, t tracking.Turn)
 
 // describe summarizes a change of the run for the event log.
 func describe(old, now runstate.Run) string {
-	s := ""
+	s := describeRestart(old.Restart, now.Restart)
 	if old.ID != now.ID || old.Status != now.Status || old.Wish != now.Wish {
 		s += fmt.Sprintf("%s %q %s; ", now.ID, now.Status, now.Wish)
 	}

@@ -27,6 +27,10 @@ func (p *process) mayCoordinate() bool { return p.leads() || p.own.led }
 // mayStayDrained reports whether p may keep its clients waiting while it is idle. That is allowed only if it has
 // requested its restart, and does not know of a refusal.
 func (p *process) mayStayDrained() bool {
+	if r := p.own.run.Restart; r.InProgress() && r.Turn != nil && r.Turn.OldBoot == p.boot {
+		return true
+	}
+
 	t := p.own.run.Turn(p.m.name)
 	if t == nil || p.own.run.Status != tracking.Working || t.OldBoot != p.boot {
 		return false

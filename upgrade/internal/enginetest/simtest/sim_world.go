@@ -48,8 +48,10 @@ type world struct {
 
 	faultProfile
 	driver
+	maintenance
 	record
 	violation error
+	over      bool // a scenario has ended the simulation early
 }
 
 // An event is an action that is scheduled for a simulated time.
@@ -85,6 +87,9 @@ func newWorld(t *testing.T, s Sim) *world {
 	w.cluster = newCluster(slices.Clone(w.order))
 	for _, name := range w.order {
 		w.machines[name].boot()
+	}
+	if s.Maintenance {
+		w.beginMaintenance()
 	}
 	return w
 }
@@ -176,7 +181,7 @@ func (w *world) step() (wait time.Duration, done bool) {
 		e.do()
 		return 0, false
 	}
-	if done = w.drive(now); done || w.violation != nil {
+	if done = w.over || w.drive(now); done || w.violation != nil {
 		return 0, done
 	}
 	// Sort the calls, so that their order does not depend on which goroutine was faster.

@@ -110,7 +110,7 @@ func (s store) Load(ctx context.Context, key string) (value []byte, rev tracking
 func (s store) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (rev tracking.Revision, err error) {
 	err = s.p.do(ctx, op{what: "swap", key: key}, func() (err error) {
 		rev, err = s.s.Swap(ctx, key, old, value)
-		s.p.m.w.swapped(s.p, key, value, err)
+		s.p.m.w.swapped(ctx, s.p, key, value, err)
 		return err
 	})
 	if err != nil {

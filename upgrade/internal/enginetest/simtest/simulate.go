@@ -25,6 +25,9 @@ type Sim struct {
 	// Calm disables fault injection.
 	Calm bool
 
+	// Maintenance adds rolling restarts, and drains with reboots.
+	Maintenance bool
+
 	// Cluster creates the backends that the named members share. If nil, [NewFake] is used. It is called once, inside
 	// the testing/synctest bubble.
 	Cluster func(members []string) Cluster

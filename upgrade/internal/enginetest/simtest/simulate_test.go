@@ -64,6 +64,7 @@ func TestSoak(t *testing.T) {
 	for begin := time.Now(); time.Since(begin) < *soakFlag; seed++ {
 		simulate(t, Sim{Seed: seed}, seen)
 		simulateDefect(t, seed, seen)
+		simulateMaintenance(t, seed, seen)
 	}
 	t.Logf("%d seeds from %d", seed-first, first)
 	logCounts(t, seen)
