@@ -106,6 +106,15 @@ var failedSeeds = []failedSeed{
 		scenario: scriptedMaintenance(1, crashAfterRollback),
 		shows:    rollbackUndone,
 	},
+	{
+		cause:  "a failed leader is elected again while it is drained",
+		seeds:  []uint64{36},
+		replay: replayMaintenance,
+		scenario: func(t *testing.T) outcome {
+			return simulateRoles(t, Sim{Seed: 1, Members: 3, Calm: true}, failingLeader, "", electFailedLeaderWhenDrained)
+		},
+		shows: stepsDownDrained,
+	},
 }
 
 func TestFailedSeeds(t *testing.T) {
@@ -290,7 +299,6 @@ func deposeDuringTakeover(w *world) {
 		return ""
 	}
 
-	var loop string
 	w.onCall = func(o *op) {
 		switch {
 		case w.run.Takeover > 0:
@@ -298,12 +306,10 @@ func deposeDuringTakeover(w *world) {
 			if o.who == "" && o.what == "swap" && o.key == runstate.KeyRun {
 				o.notBefore = time.Now().Add(5 * time.Second)
 			}
-		case loop == "":
-			loop = o.by
-		case o.by == loop && o.what == "swap" && o.key == runstate.KeyRun:
+		case o.by == leader.loop && o.what == "swap" && o.key == runstate.KeyRun:
 			o.notBefore = time.Now().Add(3 * time.Second)
 			w.cluster.Lead("m3")
-		case o.by != loop && o.what == "members":
+		case o.by != leader.loop && o.what == "members":
 			o.notBefore = time.Now().Add(time.Second)
 		}
 	}
@@ -380,6 +386,20 @@ func crashAfterRollback(w *world) {
 			w.superviseLocked(m)
 		}
 		return ""
+	}
+}
+
+// electFailedLeaderWhenDrained elects the member that has failed as the leader, when it has drained for the rollback.
+// Its control loop is slow to notice.
+func electFailedLeaderWhenDrained(w *world) {
+	elected := false
+	w.onCall = func(o *op) {
+		inRollback := w.run.Kind == tracking.KindRollback && o.p.m.name == "m2"
+		if inRollback && !elected && o.by == o.p.loop && o.p.drained > 0 {
+			elected = true
+			o.notBefore = time.Now().Add(3 * time.Second)
+			w.cluster.Lead("m2")
+		}
 	}
 }
 

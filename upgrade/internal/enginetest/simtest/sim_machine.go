@@ -81,6 +81,7 @@ type process struct {
 	dead    bool
 	ended   chan struct{} // closed when Run has returned
 	err     error         // the result of Run
+	loop    string        // op.by for the calls of its control loop
 
 	members             []cluster.Member // the member list that it last read
 	own                 loopView         // the state that its control loop acts on
@@ -260,6 +261,9 @@ func (m *machine) boot() {
 	w.beginTrial(p, started.UpgradedFrom != "")
 	go func() {
 		defer close(p.ended)
+		w.mu.Lock()
+		p.loop = goroutineEntry()
+		w.mu.Unlock()
 		p.err = p.Run(p.ctx)
 		w.mu.Lock()
 		defer w.mu.Unlock()

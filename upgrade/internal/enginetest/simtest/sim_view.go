@@ -46,6 +46,8 @@ func (p *process) mayStayDrained() bool {
 	return false
 }
 
+const stepsDownDrained = "a drained member steps down"
+
 // checkClients checks that a process that has stopped accepting requests for a restart (drained) does not keep its
 // clients waiting needlessly. Its call o must not be a second drain, a leadership transfer, the removal of the new
 // binary, or a wait for anything but its restart.
@@ -57,6 +59,8 @@ func (w *world) checkClients(o *op) {
 	switch {
 	case o.what == "drain":
 		w.violate("17: %s has its clients leave again, and has not let them in since", p.name)
+	case o.what == "transfer" && o.by != p.loop:
+		w.seen[stepsDownDrained]++ // a binary that has failed as the leader does not wait for its control loop
 	case o.what == "transfer" || o.what == "discard":
 		w.violate("17: %s keeps its clients out at %s", p.name, o)
 	case o.what == "wait" && o.who == "" && !p.mayStayDrained():
