@@ -61,7 +61,7 @@ func start(t *testing.T, env ...string) app {
 }
 
 // install does not start the server. Later entries of env override earlier ones.
-func install(t *testing.T, env ...string) app {
+func install(t testing.TB, env ...string) app {
 	s := app{servertest.New(t)}
 	binary, err := build()
 	s.Must(err)
