@@ -3,6 +3,7 @@ package handover
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -295,12 +296,16 @@ func TestLingerEndsAStream(t *testing.T) {
 // A drain that fails before Release is no fault of the release, which can be tried again.
 func TestFailedDrainBlamesNoRelease(t *testing.T) {
 	s := begin(t, "release", "stream")
-	stream := s.openStream()
+
+	// A request that never reaches its handler is not awaited beforehand.
+	half, err := net.Dial("tcp", s.Addr)
+	s.Must(err)
+	_, err = io.WriteString(half, "GET /half")
+	s.Must(err)
 	contains(t, s.install(upgradecmd.CodeFailed, v1), "not started")
-	stream.Body.Close()
-	exits := s.Expect(s.Upgrade("retry", "--yes", "--watch"))
-	s.reconnectStream(v1)
-	exits(0)
+	half.Close()
+
+	s.run(0, "retry", "--yes", "--watch")
 	s.open(v1)
 }
 
