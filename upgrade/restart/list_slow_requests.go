@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"slices"
+	"sort"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
@@ -52,7 +52,7 @@ func (s *Sockets) listSlowRequests() (list []slowRequest) {
 		list = t.appendSlowRequests(list, now)
 	}
 
-	slices.SortStableFunc(list, func(a, b slowRequest) int { return cmp.Compare(b.Age, a.Age) })
+	sort.SliceStable(list, func(i, j int) bool { return list[i].Age > list[j].Age })
 	return list
 }
 

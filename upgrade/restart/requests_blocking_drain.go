@@ -1,11 +1,11 @@
 package restart
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -71,7 +71,7 @@ func (e *busyError) Error() string {
 }
 
 func sortByAge(list []pendingRequest) {
-	slices.SortStableFunc(list, func(a, b pendingRequest) int { return cmp.Compare(b.Age, a.Age) })
+	sort.SliceStable(list, func(i, j int) bool { return list[i].Age > list[j].Age })
 }
 
 // A verdict classifies a connection for a drain.
