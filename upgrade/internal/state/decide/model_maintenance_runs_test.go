@@ -98,7 +98,7 @@ func TestModelDrain(t *testing.T) {
 		return c
 	}
 	search(patient(fleet(middle, 1, 1, budgets{back: 1})), rollbackBeside)
-	search(patient(fleet(slow, 1, 1, budgets{back: 1, crash: 1})))
+	search(patient(fleet(large, 1, 1, budgets{back: 1, crash: 1})))
 	search(patient(fleet(slow, 1, 1, budgets{back: 1, move: 1})))
 
 	behind := func(c modelConfig) modelConfig {
