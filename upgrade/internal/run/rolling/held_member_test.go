@@ -120,6 +120,14 @@ func TestBrokenPatch(t *testing.T) {
 		f.WantEnd("", "", "m1 1.2.0, m2 1.2.0, m3 1.2.0")
 	})
 
+	whileHeld(t, "cancel does not make the status green", func(t *testing.T, f *patchable) {
+		f.Must(f.At("m1").Unstage(f.Ctx, api.UnstageOptions{}))
+		ends(t, f.Run, reasons.Cancelled, "only fails")
+		if sit := situationAt(t, f.At("m1")); sit.Severity != situation.Warning {
+			t.Errorf("%+v", sit)
+		}
+	})
+
 	whileHeld(t, "a rollback goes ahead", func(t *testing.T, f *patchable) {
 		f.applyPatch(nil)
 		f.MustRollBackTo("1.0.0")

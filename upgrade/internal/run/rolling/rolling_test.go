@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -66,6 +67,7 @@ func inState(member string, state tracking.State) func(runstate.Run) bool {
 
 // stored returns what a restart must leave alone.
 func stored(f *Cluster) map[string]string {
+	synctest.Wait() // for any write of a journal
 	run, keys := f.Machines["m1"].Run(), f.RecordKeys()
 	run.Restart, run.Leaving, run.Rev, run.Format = nil, runstate.Leaving{}, 0, 0
 	encoded, err := run.Encode()

@@ -181,6 +181,11 @@ func (v *View) cancelDrain() Step {
 		return step
 	}
 
+	if situation.HeldMember(v.Run.Restart) != "" {
+		wait := v.Run.Restart.Turn.Waiting
+		return v.closeRestart(reasons.Cancelled, result+"; "+wait.Message, fixSettings(holder))
+	}
+
 	yetToStop := v.Run.Restart.Turn.State == tracking.Restarting && v.Healthy(holder)
 	if yetToStop {
 		result += "; " + holder + " returns to service, but may still stop: make sure that its reboot is called off"

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -84,11 +85,13 @@ func (v *View) rankAsLeader(member cluster.Member) leaderRank {
 	return rankOtherVersion
 }
 
-// hasFailedOnRecord reports whether version has an alarm, or the last run has failed to install it or was to undo it.
+// hasFailedOnRecord reports whether version has an alarm, has failed its trial in the last run, or was to be undone by
+// it. An upgrade may also fail for a cause on one machine, such as a full disk, whose fix is a reboot.
 func (v *View) hasFailedOnRecord(version string) bool {
 	run := &v.Run
 	leftByRollback := run.Kind == tracking.KindRollback && version == run.From
-	return leftByRollback || isFailedUpgradeTo(run, version) || Alarmed(run, version)
+	failedTrial := run.Reason == reasons.PutBack || run.Reason == reasons.NoWayBack
+	return leftByRollback || (failedTrial && isFailedUpgradeTo(run, version)) || Alarmed(run, version)
 }
 
 // UnfitToLead reports whether a member is not known to be applying the replicated log, or its data may be corrupt.

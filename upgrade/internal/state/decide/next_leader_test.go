@@ -13,6 +13,8 @@ import (
 func TestNextLeaders(t *testing.T) {
 	rolledBack := runstate.Run{Kind: tracking.KindRollback, Status: tracking.Finished, From: "2"}
 	failedUpgrade := runstate.Run{Status: tracking.Failed, Reason: reasons.PutBack, Archive: runstate.Archive{Version: "2"}}
+	timedOut := failedUpgrade
+	timedOut.Reason = reasons.MemberTimeout
 	rollingBack := runstate.Run{
 		ID: "R", Kind: tracking.KindRollback, Status: tracking.Working, From: "2", Turns: []tracking.Turn{{Member: "a"}},
 	}
@@ -28,6 +30,7 @@ func TestNextLeaders(t *testing.T) {
 		"a release that was undone":    {run: rolledBack, versions: "1 2 2"},
 		"one that an earlier run left": {run: runstate.Run{Rejected: []string{"2"}}, versions: "1 2 2"},
 		"a failed upgrade":             {run: failedUpgrade, versions: "1 2 2"},
+		"a run that has timed out":     {run: timedOut, versions: "1 2 2", drain: "b c", other: "b c"},
 		"a failed leader":              {failed: "2", versions: "1 2 2"},
 		"away from an undone release":  {run: rolledBack, versions: "2 2 1", drain: "c", other: "c"},
 		"all run the failed leader":    {failed: "2", versions: "2 2 2", drain: "b c"},

@@ -23,10 +23,15 @@ func inRestart(s *api.Status, id string) bool {
 // HeldMember returns the member that the rolling restart or drain r does not accept, because its new process only fails
 // its requests. That member is ready, so r blocks only the restarts and drains of others. r may be nil.
 func HeldMember(r *tracking.Restart) string {
-	if !r.InProgress() || r.Turn == nil || r.Turn.Waiting == nil || r.Turn.Waiting.Reason != reasons.RequestsFail {
+	if !r.InProgress() || !lastFailedRequests(r) {
 		return ""
 	}
 	return r.Turn.Member
+}
+
+// lastFailedRequests reports whether the last word of the member with the turn in r is that its requests fail.
+func lastFailedRequests(r *tracking.Restart) bool {
+	return r.Turn != nil && r.Turn.Waiting != nil && r.Turn.Waiting.Reason == reasons.RequestsFail
 }
 
 // BlocksUpgrades reports whether upgrades have to wait for the rolling restart or drain r, which may be nil.
@@ -59,7 +64,11 @@ func DownAfterRestart(s *api.Status) bool {
 // staged or running. The status keeps reporting that, because a bad configuration may also break the next start.
 func RestartFailed(s *api.Status) bool {
 	restart := s.RollingRestart
-	failed := restart != nil && restart.Status == tracking.Failed && restart.Reason != reasons.Cancelled
+	if restart == nil || restart.Status != tracking.Failed {
+		return false
+	}
+
+	failed := restart.Reason != reasons.Cancelled || lastFailedRequests(restart) // a cancellation repairs no held member
 	return failed && !Working(s) && !Staged(s)
 }
 
@@ -203,7 +212,7 @@ func endedRestartFinding(s *api.Status, name string) Finding {
 	switch {
 	case finished:
 		severity = OK
-	case cancelled && !DownAfterRestart(s):
+	case cancelled && !DownAfterRestart(s) && !lastFailedRequests(restart):
 		severity = Info
 	}
 
