@@ -53,6 +53,7 @@ func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, admit 
 	}
 
 	o.peers.Nudge(ctx, launcher.result.nudge)
+	o.record.Wake() // a member whose replica has stalled misses even its own write
 	return launcher.result.newID, nil
 }
 

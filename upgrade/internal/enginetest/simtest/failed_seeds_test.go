@@ -115,6 +115,15 @@ var failedSeeds = []failedSeed{
 		},
 		shows: stepsDownDrained,
 	},
+	{
+		cause:  "a stalled member is asked to roll back",
+		seeds:  []uint64{941000002},
+		replay: replayRoles,
+		scenario: func(t *testing.T) outcome {
+			return simulateRoles(t, Sim{Seed: 1, Members: 3, Calm: true}, hangingFollower, "", rollBackAtStalledMember)
+		},
+		shows: "gone back",
+	},
 }
 
 func TestFailedSeeds(t *testing.T) {
@@ -400,6 +409,20 @@ func electFailedLeaderWhenDrained(w *world) {
 			o.notBefore = time.Now().Add(3 * time.Second)
 			w.cluster.Lead("m2")
 		}
+	}
+}
+
+// rollBackAtStalledMember lets an upgrade fail because its first member has stalled, and asks that one for the rollback.
+func rollBackAtStalledMember(w *world) {
+	next := w.operatorCommand
+	w.operatorCommand = func(run runstate.Run) string {
+		if run.Kind == tracking.KindRollback || run.Started.IsZero() {
+			return next(run)
+		}
+		if run.Status == tracking.Failed && w.rollbacks == 0 {
+			w.operateOn(w.machines["m2"], "rollback")
+		}
+		return ""
 	}
 }
 
