@@ -68,6 +68,11 @@ var failedSeeds = []failedSeed{
 		shows:    "gone back",
 	},
 	{
+		cause:    "an upgrade starts during the trial of a rollback that then fails", // also seed 128536391
+		scenario: scripted(1, abandonBadRollback),
+		shows:    returnsDuringUpgrade,
+	},
+	{
 		cause:    "leadership moves while a takeover is written",
 		seeds:    []uint64{1798922349548565695},
 		replay:   replayUpgrades,
@@ -241,6 +246,25 @@ func abandonBadTrial(w *world) {
 // rollBackNextVersion has the operator give up on a release at its first trial, install the next, and roll that back.
 func rollBackNextVersion(w *world) {
 	w.once(func() bool { return w.onTrial() != nil }, func() { w.target++ })
+
+	next := w.operatorCommand
+	w.operatorCommand = func(run runstate.Run) string {
+		if run.Status == tracking.Finished && w.seen["gone back"] == 0 {
+			return "rollback"
+		}
+		return next(run)
+	}
+}
+
+// abandonBadRollback has the operator roll back an upgrade, and give up on that at its trial, in which the binary never
+// becomes ready. The operator then installs the next version, and rolls that back.
+func abandonBadRollback(w *world) {
+	w.once(func() bool { return w.run.Kind == tracking.KindRollback && w.onTrial() != nil }, func() {
+		m := w.onTrial()
+		m.trial.bad = true
+		w.target++
+		w.later(2*election, "cancel", func() { w.ask(m.proc, "unstage", func() {}) })
+	})
 
 	next := w.operatorCommand
 	w.operatorCommand = func(run runstate.Run) string {

@@ -15,6 +15,8 @@ func (w *world) ranOnAll(version string) {
 	}
 }
 
+const returnsDuringUpgrade = "a release that was rolled back returns during an upgrade"
+
 // noteRunStart adds the version that all members run to the history of valid rollback targets, if the change from old
 // to now starts a run. That version may be missing if the previous run was cancelled just after the last member
 // installed it. If that member is still on trial, it may yet roll back, so an upgrade adds the version at its first turn.
@@ -26,9 +28,18 @@ func (w *world) noteRunStart(old, now runstate.Run) {
 		grants := len(now.Turns) > len(old.Turns) && all != now.Archive.Version
 		begins = (begins || grants) && !onTrial
 	}
-	if begins && w.allRun(all) {
-		w.ranOnAll(all)
+	if !begins || !w.allRun(all) {
+		return
 	}
+
+	// The trial of a rollback has failed since the start of the upgrade, and has brought back the release that the
+	// operator had left. That is no target.
+	returned := now.Kind != tracking.KindRollback && w.machines[w.order[0]].rolledBackAt.After(now.Started)
+	if returned && slices.Contains(versions, now.From) && all > now.From {
+		w.seen[returnsDuringUpgrade]++
+		all = now.From
+	}
+	w.ranOnAll(all)
 }
 
 // checkRollbackTarget checks that a new rollback targets the last version that ran on all members before the current
