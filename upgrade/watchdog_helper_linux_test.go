@@ -335,8 +335,10 @@ func (s *watchedServer) leave() {
 	_, err = o.binaries.NoteDisplaced(ctx, archive.DigestOf(next))
 	s.must(err)
 	before, _ := os.ReadDir("/proc/self/fd")
-	s.must(o.turn.Restart(ctx, decide.View{Self: "m1", Run: runstate.Run{ID: "R",
-		Turns: []tracking.Turn{{Member: "m1", Digest: string(archive.DigestOf(next))}}}}))
+	permitted := decide.View{Self: "m1", Run: runstate.Run{ID: "R",
+		Turns: []tracking.Turn{{Member: "m1", Digest: string(archive.DigestOf(next)), Answer: "nonce"}}}}
+	permitted.Local.Nonce = "nonce"
+	s.must(o.turn.Restart(ctx, permitted))
 	s.must(o.binaries.Discard(ctx))
 	after, _ := os.ReadDir("/proc/self/fd")
 	if len(after) > len(before)+1 { // one belongs to the network poller

@@ -32,7 +32,7 @@ func TestCrashWhileDrained(t *testing.T) {
 			f.At("m2").Dies()
 			wantStillDrained(t, f)
 		}
-		if wait := run().Restart.Turn.Waiting; wait == nil || !strings.Contains(wait.Message, "without a request to stop") {
+		if wait := run().Restart.Turn.Waiting; wait == nil || !strings.Contains(wait.Message, "no request to stop is on record") {
 			t.Errorf("the turn waits for %+v", wait)
 		}
 		mustDrain(t, f.At("m2")) // a repeated request gets the same answer

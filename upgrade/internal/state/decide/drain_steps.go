@@ -46,7 +46,7 @@ func (v *View) ownDrain(t tracking.Turn) Step {
 		return v.reportWait(&tracking.Waiting{
 			Reason:  reasons.Drained,
 			Member:  v.Self,
-			Message: v.Self + " has exited without a request to stop, and so stays drained",
+			Message: v.Self + " has exited, but no request to stop is on record, so it stays drained",
 			Do:      "reboot or restart it; or, if that is done, return it to service with cancel",
 		})
 	}
