@@ -121,10 +121,10 @@ func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err 
 // Resume makes the restart in progress stop waiting for busy members, or accept its held member. It reports whether
 // the restart was waiting for either.
 func (r *Restarter) Resume(ctx context.Context) (waited bool, err error) {
-	err = r.write(ctx, func(v *decide.View) *runstate.Run {
+	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		next := v.ResumeRestart()
 		waited = next != nil
-		return next
+		return next, nil
 	})
 	return waited, err
 }
