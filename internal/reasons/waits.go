@@ -52,7 +52,7 @@ const (
 	// The member is [drained](drain.md), and counts as down until it has restarted. [wait, member, refusal]
 	Drained = "Drained" // Reboot its machine, or return it to service with `cancel`.
 	// After its restart or reboot, the member only fails or hangs on routes that it served before, so no other follows.
-	RequestsFail = "RequestsFail" // Fix the cause and `restart` it, install a fix, or roll back; `resume` accepts it.
+	RequestsFail = "RequestsFail" // A new release or a rollback also goes ahead; `resume` accepts the member.
 	// A drained member has not returned within `MemberTimeout`, and blocks other drains, restarts and upgrades.
 	DrainOverdue = "DrainOverdue" // If it is not going to stop or return, run `cancel`.
 	// A drained member was evicted or removed before it returned, so no other member is drained. [wait, refusal]
