@@ -36,6 +36,7 @@ const (
 // A policy holds the intended differences between the kinds. Besides these, neither kind of rollback asks Busy.
 type policy struct {
 	handsOver       bool // a hand-over is used if configured, which drains the old process afterwards
+	getsGrace       bool // GraceTime takes the place of a missing Drain hook
 	keepsAccepting  bool // no process inherits the listeners, so the clients in their queues would be lost
 	forcesDrain     bool // a Drain that fails or hangs cuts requests, and does not prevent the restart
 	abandonsStop    bool // a Stop that ignores its context is left behind; an upgrade waits, since it copies the data
@@ -44,10 +45,10 @@ type policy struct {
 
 func (k Kind) policy() policy {
 	return [...]policy{
-		Upgrade:       {handsOver: true, leaseCoversStop: true},
-		Restart:       {handsOver: true, abandonsStop: true},
+		Upgrade:       {handsOver: true, getsGrace: true, leaseCoversStop: true},
+		Restart:       {handsOver: true, getsGrace: true, abandonsStop: true},
 		Reboot:        {keepsAccepting: true},
-		Rollback:      {handsOver: true, forcesDrain: true, abandonsStop: true, leaseCoversStop: true},
+		Rollback:      {handsOver: true, getsGrace: true, forcesDrain: true, abandonsStop: true, leaseCoversStop: true},
 		LocalRollback: {forcesDrain: true, abandonsStop: true},
 	}[k]
 }
@@ -76,14 +77,6 @@ type App struct {
 	busyCalls, drainCalls, stopCalls cutoff.Hook
 
 	cutTaken bool // only the control loop uses it
-}
-
-// Grace returns the fixed wait that replaces the drain of an application without a Drain hook, and otherwise 0.
-func (a *App) Grace() time.Duration {
-	if a.Drain != nil || a.Restart.Overlaps {
-		return 0
-	}
-	return a.GraceTime
 }
 
 // StopsFirst reports whether a Stop hook has to be called before the restart method.
@@ -138,6 +131,13 @@ func New(app *App) *Departure {
 func (d *Departure) Drain(ctx context.Context, k Kind) (cut string, err error) {
 	app := d.app
 	policy := k.policy()
+
+	// Without a Drain hook, a fixed wait lets the last responses go out.
+	if policy.getsGrace && app.Drain == nil && !app.Restart.Overlaps {
+		if err := wait.For(ctx, app.GraceTime); err != nil {
+			return "", err
+		}
+	}
 
 	if policy.forcesDrain {
 		d.undo = func() {}

@@ -146,10 +146,7 @@ func (r *Restarter) requestPermission(ctx context.Context, v *decide.View, limit
 // drain lets open requests finish, and reports whether it has succeeded. If not, either a slow request must finish
 // first, which askBusy reports, or r.failure is set. The end of the rolling restart interrupts it.
 func (r *Restarter) drain(ctx context.Context, kind departure.Kind) (ok bool) {
-	r.c.Life.Expect(r.c.App.DrainTimeout + r.c.App.Grace() + r.c.Rules.RestartLease)
-	if grace := r.c.App.Grace(); grace > 0 && kind == departure.Restart {
-		return wait.For(ctx, grace) == nil
-	}
+	r.c.Life.Expect(r.c.App.DrainTimeout + r.c.App.GraceTime + r.c.Rules.RestartLease)
 
 	untilEnded, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -3,7 +3,6 @@ package turn
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
@@ -24,14 +23,11 @@ type restartRequest struct {
 	unanswered      int       // consecutive requests that got no answer in time
 	unansweredNonce string    // nonce of the last unanswered request
 	retryAt         time.Time // earliest time to repeat an unanswered request
-
-	graceFor string // the run and attempt that graceEnd is for
-	graceEnd time.Time
 }
 
 // observeRequest copies the state of this member's request for permission to restart into local, from which the control
-// loop decides its next step. It also starts the grace time. own is this member's turn, or nil. The caller holds t.mu.
-func (t *Turn) observeRequest(local *decide.Local, run string, own *tracking.Turn) {
+// loop decides its next step. own is this member's turn, or nil. The caller holds t.mu.
+func (t *Turn) observeRequest(local *decide.Local, own *tracking.Turn) {
 	request := &t.request
 	if own == nil { // the next turn starts without a backoff
 		request.unanswered = 0
@@ -47,25 +43,6 @@ func (t *Turn) observeRequest(local *decide.Local, run string, own *tracking.Tur
 	local.UnansweredRequests = request.unanswered
 	local.UnansweredNonce = request.unansweredNonce
 	local.RequestRetryIn = max(0, time.Until(request.retryAt))
-
-	if own != nil && own.State == tracking.Prepared {
-		t.observeGraceTime(local, run, own)
-	}
-}
-
-// observeGraceTime sets local.GraceLeft for the prepared turn own. An application without a Drain hook gets a grace
-// time, a fixed wait in place of draining, which begins once in each attempt. The caller holds t.mu.
-func (t *Turn) observeGraceTime(local *decide.Local, run string, own *tracking.Turn) {
-	if t.c.App.Grace() <= 0 {
-		return
-	}
-	request := &t.request
-	attempt := fmt.Sprint(run, own.Attempt)
-	if request.graceFor != attempt {
-		request.graceFor = attempt
-		request.graceEnd = time.Now().Add(t.c.App.Grace())
-	}
-	local.GraceLeft = time.Until(request.graceEnd)
 }
 
 // currentRequest returns a copy of the state of this member's request for permission to restart.

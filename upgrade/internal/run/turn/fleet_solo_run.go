@@ -8,7 +8,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/runstate"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -53,7 +52,10 @@ func (t *Turn) Solo(ctx context.Context, sharedView decide.View, s Solo) error {
 		if aboutToDrain && t.AskBusy(ctx, &sharedView) {
 			return nil
 		}
-		err = soloTurn.doOrWait(ctx, &soloView, step)
+		if step.Do == decide.ActNothing {
+			return errors.New("its turn is making no progress") // no other member could advance it
+		}
+		err = soloTurn.Do(ctx, &soloView, step)
 	}
 	return unlessShuttingDown(ctx, err)
 }
@@ -105,18 +107,6 @@ func (t *Turn) newSoloTurn(s Solo) *Turn {
 	soloTurn := New(parts, config)
 	soloTurn.departure = t.departure // it knows how long the application has delayed this release
 	return soloTurn
-}
-
-// doOrWait performs step in a solo turn. If there is nothing to do, it waits for the end of the grace time, or fails.
-func (t *Turn) doOrWait(ctx context.Context, v *decide.View, step decide.Step) error {
-	if step.Do != decide.ActNothing {
-		return t.Do(ctx, v, step)
-	}
-	if v.Local.GraceLeft > 0 {
-		_ = wait.For(ctx, v.Local.GraceLeft) // the caller notices a shutdown
-		return nil
-	}
-	return errors.New("its turn is making no progress") // no other member could advance it
 }
 
 // ConfirmTimeout returns how long the binary on trial, or otherwise the next binary, has to become healthy.

@@ -261,3 +261,21 @@ func TestGrace(t *testing.T) {
 		}
 	})
 }
+
+// A run that is cancelled in the grace time installs nothing.
+func TestCancelInGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		machine, proc := Begun(t, func(c *Config) { c.Drain = nil })
+		defer proc.End()
+
+		time.Sleep(time.Second)
+		must(t, proc.Unstage(t.Context(), api.UnstageOptions{}))
+		run, err := proc.EndOfRun()
+		must(t, err)
+		synctest.Wait()
+
+		wantEqual(t, "reason", run.Reason, "Cancelled")
+		wantInstalled(t, machine, "1.0.0")
+		wantNoLeftovers(t, machine)
+	})
+}

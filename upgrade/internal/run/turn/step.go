@@ -13,7 +13,7 @@ import (
 func (t *Turn) stepLimit(s decide.Step) time.Duration {
 	switch s.Do {
 	case decide.ActRequestRestart, decide.ActInstallAndRestart:
-		return t.c.App.DrainTimeout + t.c.App.StopTimeout + t.c.RestartLease
+		return t.c.App.DrainTimeout + t.c.App.GraceTime + t.c.App.StopTimeout + t.c.RestartLease
 	case decide.ActFetchRelease, decide.ActCheck, decide.ActPrepare:
 		return filesLimit
 	case decide.ActDeletePrevious:

@@ -86,7 +86,7 @@ func (t *Turn) Observe(v *decide.View) {
 	local.NeedsRollbackArchive = t.fetchFor == run.ID || t.c.Checker.usesArchive(*v)
 	t.commit.observe(local, decide.CommitKey(&run))
 	local.NeedsCleanup = !t.cleanedUp || t.request.drained || hasOpenTurn(&saved, running)
-	t.observeRequest(local, run.ID, ownTurn)
+	t.observeRequest(local, ownTurn)
 	t.transfer.observe(local)
 }
 

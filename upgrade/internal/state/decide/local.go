@@ -106,8 +106,6 @@ type LocalTransfer struct {
 // LocalRequest describes this process's request for permission to restart. The member drains its clients and writes a
 // nonce to its turn, and the coordinator permits the restart by copying that nonce to Turn.Answer.
 type LocalRequest struct {
-	// GraceLeft is the time left of the grace period that precedes the request if the application has no Drain hook.
-	GraceLeft time.Duration
 	// Drained reports whether client requests have finished, and no new ones are admitted. A standalone server sets it
 	// with the request, but drains only when it restarts.
 	Drained bool

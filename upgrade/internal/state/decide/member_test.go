@@ -87,13 +87,6 @@ func TestDecideMember(t *testing.T) {
 			edit: func(v *View) { v.turnOf2(tracking.Prepared, nil) },
 			want: outcome{Do: ActRequestRestart},
 		},
-		"prepared, in grace": {
-			edit: func(v *View) {
-				v.turnOf2(tracking.Prepared, nil)
-				v.Local.GraceLeft = time.Second
-			},
-			want: outcome{Do: ActNothing},
-		},
 		"asked: waits": {
 			edit: func(v *View) {
 				v.turnOf2(tracking.Prepared, withRequest)

@@ -141,11 +141,6 @@ func (v *View) preparedStep(turn tracking.Turn) Step {
 		return v.serveWhileDelayed()
 	}
 
-	// If the application has no Drain hook, a grace period precedes the request.
-	if v.Local.GraceLeft > 0 {
-		return Step{Wait: v.Local.GraceLeft}
-	}
-
 	// Serve clients while the restart is blocked. Once the obstacle is gone, the coordinator answers the old request,
 	// and this member drains and asks again.
 	if v.restartRefused(turn) || v.competingVoter(v.Self) != "" {
