@@ -65,23 +65,43 @@ func (v *View) Witnesses(step Step) (members []cluster.Member, transfer bool) {
 		return nil, false
 	}
 
-	// A step relies on the other voters if it moves the leadership, or restarts a voter.
-	transfer = step.Do == ActTransferLeadership || slices.ContainsFunc(step.Run.Turns, v.namesNewSuccessor)
-	reliesOnVoters := transfer
+	transfer = step.Do == ActTransferLeadership
+	restartsVoter := false
 	var accepted []string // the members whose new binary the step accepts
 	for _, turn := range step.Run.Turns {
-		switch v.witnessedChangeOf(turn) {
-		case changeRestartsVoter:
-			reliesOnVoters = true
-		case changeAccepts:
+		before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
+		if turn.To != "" && turn.To != before.To {
+			transfer = true
+		}
+
+		switch {
+		case v.skipsForReturns(*before, turn):
+			// The leader's trial is skipped if leadership keeps coming back. The cause may be a crash that the last
+			// leader has not reported yet, so the skip needs the same witnesses as a voter's restart.
+			restartsVoter = true
+		case v.Run.Kind == tracking.KindRollback:
+			// A rollback may be the fix for a member that does not apply the log.
+		case turn.State == tracking.Accepted && before.State != tracking.Accepted:
 			accepted = append(accepted, turn.Member)
+		case leadsToRestart(before, &turn) && v.holdsQuorum(turn.Member):
+			restartsVoter = true
 		}
 	}
+
+	reliesOnVoters := transfer || restartsVoter
 	if !reliesOnVoters && len(accepted) == 0 {
 		return nil, false
 	}
-
 	return v.ableWitnesses(&step.Run, accepted, reliesOnVoters), transfer
+}
+
+// leadsToRestart reports whether a step that changes a turn of any kind from before to after grants it, or permits its
+// restart. Either may be nil.
+func leadsToRestart(before, after *tracking.Turn) bool {
+	if after == nil || (before != nil && before.State == after.State) {
+		return false
+	}
+	return after.State == tracking.Granted || after.State == tracking.Restarting
 }
 
 // restartReliesOnVoters reports whether step transfers leadership, grants a turn or permits a restart, as a part of a
@@ -90,14 +110,7 @@ func (v *View) restartReliesOnVoters(step *Step) bool {
 	if step.Do == ActTransferLeadership {
 		return v.Run.Turn(v.Self) == nil
 	}
-	if step.Do != ActRestartSwap {
-		return false
-	}
-
-	before := v.Run.Restart.Turn
-	after := step.Run.Restart.Turn
-	grants := before == nil && after != nil
-	return grants || (!Permitted(before) && Permitted(after))
+	return step.Do == ActRestartSwap && leadsToRestart(v.Run.Restart.Turn, step.Run.Restart.Turn)
 }
 
 // ableWitnesses returns the members to ask before a step writes next as the run: those in named and, if the step
@@ -112,45 +125,6 @@ func (v *View) ableWitnesses(next *runstate.Run, named []string, reliesOnVoters 
 		}
 	}
 	return members
-}
-
-// namesNewSuccessor reports whether turn, as a step would write it, names a new member to receive the leadership.
-func (v *View) namesNewSuccessor(turn tracking.Turn) bool {
-	before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
-	return turn.To != "" && turn.To != before.To
-}
-
-// A witnessedChange is a change of a turn that other members must confirm first.
-type witnessedChange int
-
-const (
-	changeUnwitnessed witnessedChange = iota
-	changeRestartsVoter
-	changeAccepts
-)
-
-// witnessedChangeOf classifies the change that a step makes to a member's turn. turn is what the step would write.
-func (v *View) witnessedChangeOf(turn tracking.Turn) witnessedChange {
-	before := cmp.Or(v.Run.Turn(turn.Member), &tracking.Turn{})
-
-	// The leader's trial is skipped if leadership keeps coming back. The cause may be a crash that the last leader has
-	// not reported yet, so the skip needs the same witnesses as a voter's restart.
-	if v.skipsForReturns(*before, turn) {
-		return changeRestartsVoter
-	}
-
-	// Any other change needs witnesses only if it advances a turn of an upgrade.
-	if turn.State == before.State || v.Run.Kind == tracking.KindRollback {
-		return changeUnwitnessed
-	}
-	if turn.State == tracking.Accepted {
-		return changeAccepts
-	}
-	leadsToRestart := turn.State == tracking.Granted || turn.State == tracking.Restarting
-	if leadsToRestart && v.holdsQuorum(turn.Member) {
-		return changeRestartsVoter
-	}
-	return changeUnwitnessed
 }
 
 // ReliedOn returns the other voters that must stay up if step grants a turn or permits a restart. The control loop asks
@@ -179,11 +153,8 @@ func (v *View) ReliedOn(step Step) (members []cluster.Member) {
 // newlyReliesOnVoters reports whether turn, as a step would write it, is granted or permitted to restart by that step,
 // and needs the other voters to stay up.
 func (v *View) newlyReliesOnVoters(turn tracking.Turn) bool {
-	if turn.State != tracking.Granted && turn.State != tracking.Restarting {
+	if !leadsToRestart(v.Run.Turn(turn.Member), &turn) {
 		return false
-	}
-	if beforeStep := v.Run.Turn(turn.Member); beforeStep != nil && beforeStep.State == turn.State {
-		return false // the turn has passed its gate in an earlier step
 	}
 
 	// A large cluster that needs no quorum may have hundreds of voters, which are too many to ask at every step.
