@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -68,11 +67,7 @@ func (r *Restarter) askBusy(ctx context.Context) *tracking.Waiting {
 	if !r.busy {
 		return nil
 	}
-
-	wait := r.waiting(reasons.MemberBusy, "is busy: "+delay.Reason, "nothing; resume overrules it")
-	wait.Until = delay.Until.UTC()
-	wait.Owner = "BusyTimeout"
-	return wait
+	return decide.BusyWait(r.c.Self, delay.Reason, delay.Until.UTC())
 }
 
 // waiting returns a status entry about this member for the record. text may come from a hook, and is made printable.

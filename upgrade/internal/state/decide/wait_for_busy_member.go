@@ -67,11 +67,16 @@ func (v *View) busyWait(id string) *tracking.Waiting {
 	if busy.Boot != v.Reports[id].Boot || busy.Run != runID || !v.Healthy(id) {
 		return nil
 	}
+	return BusyWait(id, busy.Reason, busy.Until)
+}
+
+// BusyWait returns the wait reason of a member that delays a turn of any kind, at most until the given time.
+func BusyWait(member, why string, until time.Time) *tracking.Waiting {
 	return &tracking.Waiting{
 		Reason:  reasons.MemberBusy,
-		Member:  id,
-		Message: id + " is busy: " + busy.Reason,
-		Until:   busy.Until,
+		Member:  member,
+		Message: member + " is busy: " + why,
+		Until:   until,
 		Owner:   "BusyTimeout",
 		Do:      "nothing; resume overrules it",
 	}
