@@ -223,7 +223,8 @@ func (w *world) checkSuccessor(p *process, to string) {
 
 	rolledBack := run.Kind == tracking.KindRollback && successor.version == run.From
 	failedUpgrade := run.Kind != tracking.KindRollback && run.Status == tracking.Failed && run.Reason != reasons.Cancelled
-	if rolledBack || failedUpgrade && successor.version == run.Archive.Version {
+	localCause := run.FailedMember == p.m.name && run.Reason != reasons.PutBack
+	if rolledBack || failedUpgrade && !localCause && successor.version == run.Archive.Version {
 		w.violate("M4: %s transfers leadership to %s, whose version %s is bad", p.name, to, successor.version)
 	}
 }

@@ -85,13 +85,17 @@ func (v *View) rankAsLeader(member cluster.Member) leaderRank {
 	return rankOtherVersion
 }
 
-// hasFailedOnRecord reports whether version has an alarm, has failed its trial in the last run, or was to be undone by
-// it. An upgrade may also fail for a cause on one machine, such as a full disk, whose fix is a reboot.
+// hasFailedOnRecord reports whether version has an alarm, has failed to install in the last run, or was to be undone by
+// it.
 func (v *View) hasFailedOnRecord(version string) bool {
 	run := &v.Run
 	leftByRollback := run.Kind == tracking.KindRollback && version == run.From
-	failedTrial := run.Reason == reasons.PutBack || run.Reason == reasons.NoWayBack
-	return leftByRollback || (failedTrial && isFailedUpgradeTo(run, version)) || Alarmed(run, version)
+
+	// If the run has failed on this member before it tried the release, the cause is local, such as a full disk. The
+	// fix may be the very restart or reboot that needs a transfer.
+	triedHere := run.Reason == reasons.PutBack || v.Local.RollbackReason != ""
+	localCause := run.FailedMember == v.Self && !triedHere
+	return leftByRollback || (isFailedUpgradeTo(run, version) && !localCause) || Alarmed(run, version)
 }
 
 // UnfitToLead reports whether a member is not known to be applying the replicated log, or its data may be corrupt.
