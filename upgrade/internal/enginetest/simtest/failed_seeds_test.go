@@ -3,6 +3,7 @@ package simtest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -128,6 +129,13 @@ var failedSeeds = []failedSeed{
 			return simulateRoles(t, Sim{Seed: 1, Members: 3, Calm: true}, hangingFollower, "", rollBackAtStalledMember)
 		},
 		shows: "gone back",
+	},
+	{
+		cause:    "a reservation is cancelled while a repeated yes is on its way",
+		seeds:    []uint64{2040405520},
+		replay:   replayMaintenance,
+		scenario: scriptedMaintenance(1, cancelDuringSecondYes),
+		shows:    yesAfterCancel,
 	},
 }
 
@@ -401,6 +409,39 @@ func retryBesideStaleLoop(w *world) {
 func busyAtFirst(w *world) {
 	w.machines["m2"].busy = true
 	w.once(func() bool { return w.run.Turn("m3") != nil }, func() { w.over = true })
+}
+
+const yesAfterCancel = "a yes arrives after its reservation was cancelled"
+
+// cancelDuringSecondYes stops a drained server that cannot record its stop, and so stays drained. A second caller then
+// reads that reservation, and an operator cancels it before the answer arrives.
+func cancelDuringSecondYes(w *world) {
+	m := w.machines["m1"]
+	w.outage = true
+	w.onCall = func(o *op) {
+		if o.p.terminating && o.what == "swap" {
+			o.notBefore = time.Now().Add(time.Minute)
+		}
+		if strings.HasPrefix(o.who, "drain") && w.seen[staysDrained] > 0 {
+			o.notBefore = time.Now().Add(time.Second)
+		}
+	}
+
+	w.once(func() bool { return w.run.Status == tracking.Finished }, func() {
+		w.drain(m, func() {
+			m.calling = false
+			w.stopServer(m, requestedStop)
+		})
+	})
+	w.once(func() bool { return w.seen[staysDrained] > 0 && m.proc.serves }, func() {
+		w.later(2500*time.Millisecond, "cancel", func() { w.ask(m.proc, "unstage", func() {}) })
+		w.drain(m, func() {
+			if !w.run.Restart.InProgress() {
+				w.seen[yesAfterCancel]++
+			}
+			w.over = true
+		})
+	})
 }
 
 // crashAfterRollback rolls back a server, and kills it until it has returned to the newer binary.

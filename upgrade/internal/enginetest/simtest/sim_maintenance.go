@@ -179,7 +179,7 @@ func (w *world) askToDrain(call *drainCall) {
 
 	p := server.proc
 	asked := time.Now()
-	hadReservation := m.mayStop
+	hadReservation := situation.Holder(w.run.Restart) == m.name
 	options := api.DrainOptions{By: "cron", Member: m.name, AllowOutage: w.outage, Follows: call.follows, Withdraw: givesUp}
 	w.request(p, "drain "+m.name, func(ctx context.Context) error { return p.Drain(ctx, options) }, func(err error) {
 		if said := fmt.Sprint(err); said != call.said {
