@@ -178,6 +178,50 @@ func TestCertificateIsUsedOnceItIsValid(t *testing.T) {
 	})
 }
 
+// A renewal writes its files one by one, so a poll may see the new certificate with the old key.
+func TestRenewalInProgressCausesNoWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := certtest.NewAuthority(t, year)
+		files := certtest.FilesIn(t.TempDir())
+		ca.Issue(files)
+		source, warnings := watch(t, files)
+		time.Sleep(9500 * time.Millisecond)
+
+		withoutKey := files
+		withoutKey.Key = files.Key + ".new"
+		renewed := ca.Issue(withoutKey)
+		time.Sleep(time.Second)
+		must(t, os.Rename(withoutKey.Key, files.Key))
+
+		time.Sleep(renewalTime)
+		wantInUse(t, source, renewed)
+		if n := warnings.Load(); n != 0 {
+			t.Errorf("%d warnings", n)
+		}
+	})
+}
+
+// A rejected certificate permits a rollback, so it must not hide files with which no binary would start.
+func TestGroupReportsTheWorstFault(t *testing.T) {
+	ca := certtest.NewAuthority(t, year)
+	expired := certtest.FilesIn(t.TempDir())
+	keyless := certtest.FilesIn(t.TempDir())
+
+	var group certfile.Group
+	for _, files := range []certfile.Files{expired, keyless, expired} {
+		ca.Issue(files)
+		source, _ := watch(t, files)
+		group.Add(source)
+	}
+	ca.Issue(expired, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
+	must(t, os.Remove(keyless.Key))
+
+	excusesNothing := func(error) bool { return false }
+	if err := group.Reread(excusesNothing); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("got %v, want the missing key", err)
+	}
+}
+
 func TestChangesThatClientsAccept(t *testing.T) {
 	set := func(hosts ...string) *certfile.Set {
 		files := certtest.FilesIn(t.TempDir())

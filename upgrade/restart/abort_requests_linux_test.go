@@ -224,3 +224,19 @@ func TestDrainContinuesAfterTheApplicationHasShutDown(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The server's Shutdown would wait for ever for a handler that hangs, although its request was aborted.
+func TestAbortedHandlerDoesNotDelayTheStop(t *testing.T) {
+	s := newTransferServer(t, overHTTP1, Config{DrainBound: forever})
+	s.silent(http.MethodGet, "/hang")
+	s.endWait()
+	if err := s.drainAsEngine(); err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := s.control.StopServer(ctx, s.servers[0].Shutdown); err != nil {
+		t.Error(err)
+	}
+}
