@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -28,9 +31,35 @@ func TestHistories(t *testing.T) {
 	} else if tiertest.Runs(t, tiertest.CI) {
 		seeds = 4
 	}
-	for seed := first; seed < first+seeds; seed++ {
+	replay := func(seed uint64) {
 		InBubble(t, fmt.Sprint(seed), func(t *testing.T) { history(t, rand.New(rand.NewPCG(seed, 61))) })
 	}
+	for seed := first; seed < first+seeds; seed++ {
+		replay(seed)
+	}
+	if tiertest.Runs(t, tiertest.CI) {
+		replay(870262158) // it leaves a rollback half done, and only the leader has the restored version
+	}
+}
+
+// hasOnlyBadSuccessors reports whether the other members run another version than leader, which r shows to have failed
+// or to be undone.
+func hasOnlyBadSuccessors(f *Cluster, r runstate.Run, leader string) bool {
+	bad := slices.Clone(r.Rejected)
+	if r.Kind == tracking.KindRollback {
+		bad = append(bad, r.From)
+	} else if r.Reason != "" && r.Reason != reasons.Cancelled {
+		bad = append(bad, r.Archive.Version)
+	}
+
+	own := f.At(leader).Guard.Identity.Version
+	for id := range f.Machines {
+		version := f.At(id).Guard.Identity.Version
+		if id != leader && (version == own || !slices.Contains(bad, version)) {
+			return false
+		}
+	}
+	return true
 }
 
 func history(t *testing.T, random *rand.Rand) {
@@ -94,6 +123,16 @@ func history(t *testing.T, random *rand.Rand) {
 	for range 2 {
 		anyone().Dies()
 	}
+
+	// The leader waits rather than pass leadership to a bad release.
+	time.Sleep(time.Minute)
+	if restart := run().Restart; restart.Waiting != nil && restart.Waiting.Reason == reasons.HandOverRefused {
+		if !hasOnlyBadSuccessors(f, run(), restart.Turn.Member) {
+			t.Fatalf("the restart waits without a cause: %+v", restart.Waiting)
+		}
+		return
+	}
+
 	ends(t, run, "", "3 of 3")
 	settle()
 	for id := range f.Machines {
