@@ -137,6 +137,13 @@ var failedSeeds = []failedSeed{
 		scenario: scriptedMaintenance(1, cancelDuringSecondYes),
 		shows:    yesAfterCancel,
 	},
+	{
+		cause:    "a fleet member answers several questions at once",
+		seeds:    []uint64{584075596},
+		replay:   replayFleetMaintenance,
+		scenario: func(t *testing.T) outcome { return simulateFleet(t, 1, nil, requestRestartsAtOnce) },
+		shows:    restartedAfterRace,
+	},
 }
 
 func TestFailedSeeds(t *testing.T) {
@@ -512,4 +519,27 @@ func loseRollback(f *fleetSim) {
 			f.until(5*time.Second, func() { f.loseCommits(restore, backedUp) })
 		}
 	}
+}
+
+const restartedAfterRace = "simultaneous requests begin a rolling restart"
+
+// requestRestartsAtOnce asks every member of a calm fleet for a rolling restart at the same moment. Each of them
+// consults the others, which write all their answers to one key of the record.
+func requestRestartsAtOnce(f *fleetSim) {
+	f.bad = ""
+	f.faultsLeft = 0
+	f.goals = nil
+	f.size = 5
+	f.slowest = 150 * time.Millisecond // so that the writes overlap
+
+	f.until(time.Minute, func() {
+		for _, s := range f.serversWhere((*server).answers) {
+			f.requestRestart(s.proc)
+		}
+		f.until(30*time.Second, func() {
+			if f.run.Restart != nil {
+				f.note("", restartedAfterRace)
+			}
+		})
+	})
 }

@@ -81,7 +81,6 @@ type Member struct {
 	viewChanged        chan struct{} // signalled when the loop has a new view
 	poolErrors         chan error    // from checkPoolError to alarmOnPool
 	irreversibleShared bool          // the record has this process's NoWayBack; only the loop uses it
-	answering          sync.Mutex    // held while the answers are written
 
 	reportExpires time.Time // only refreshPeerReport uses these two
 	reported      reportSources

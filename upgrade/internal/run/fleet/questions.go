@@ -213,8 +213,6 @@ func (m *Member) answer(ctx context.Context, q question) {
 		reply.Error = err.Error()
 	}
 
-	m.answering.Lock()
-	defer m.answering.Unlock()
 	err = editList(ctx, m.backend.Record(), answerKey(m.id), func(all []answer) []answer { return append(all, reply) })
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("cannot answer another member", "asked_by", q.By, "error", err)
