@@ -37,6 +37,7 @@ func TestModel(t *testing.T) {
 		{size: slow, members: 3, cached: true, budget: budgets{now: 1, move: 1}},
 		{size: slow, members: 3, stray: true, budget: budgets{now: 1, fail: 1}},
 		{size: slow, members: 3, budget: budgets{now: 1, crash: 1}},
+		{size: slow, members: 3, budget: budgets{now: 1, retry: 1}},
 		{size: large, members: 3, budget: budgets{now: 1, retry: 1, move: 1}},
 
 		// A manually installed binary.

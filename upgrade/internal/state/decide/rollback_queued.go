@@ -166,8 +166,9 @@ func (v *View) cancelledBeforeAnyChange() bool {
 		if v.Reports[id].Version != run.Back.To {
 			return false
 		}
-		// In a retry, an unreachable member may not have reported the effect of the earlier runs.
-		if run.RetryOf != "" && !v.Healthy(id) {
+		// In a retry, a report shows the effect of the earlier runs only if the member is reachable and has run its checks.
+		current := v.Healthy(id) && v.checkResult(id) != nil
+		if run.RetryOf != "" && !current {
 			return false
 		}
 	}

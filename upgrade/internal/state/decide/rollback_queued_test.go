@@ -68,6 +68,19 @@ func TestQueuedRollback(t *testing.T) {
 			after: cancelled,
 			want:  tracking.Working,
 		},
+		"none upgraded in a retry": {
+			before: func(v *View) { v.Run.RetryOf = "Q" },
+			after:  cancelled,
+			want:   tracking.Finished,
+		},
+		"one has not reported in a retry": {
+			before: func(v *View) {
+				v.report("m3", func(r *runstate.Report) { r.Checked = nil })
+				v.Run.RetryOf = "Q"
+			},
+			after: cancelled,
+			want:  tracking.Working,
+		},
 		"cancelled, another leads": {
 			before: m2Upgraded,
 			after: func(v *View) {
