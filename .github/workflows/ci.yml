@@ -24,7 +24,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       # The tests run as root, with the runner's caches, which setup-go restores and saves.
       - run: sudo env "PATH=$PATH" "GOCACHE=$(go env GOCACHE)" "GOMODCACHE=$(go env GOMODCACHE)" CI=true .ci/run
@@ -45,7 +45,7 @@ jobs:
       - run: go test -count=1 ./... # Go's test cache misses changes in the binaries that tests build
 
   advisories:
-    # go.mod requires old versions, and none of them may have a vulnerability that our code reaches.
+    # No version in go.mod may have a vulnerability that our code reaches.
     # This needs Go's vulnerability database, so it is not a step of .ci/run.
     runs-on: ubuntu-24.04
     timeout-minutes: 15
@@ -55,7 +55,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true # govulncheck also reports on the standard library
       - run: go build -C .ci -o "$RUNNER_TEMP/" golang.org/x/vuln/cmd/govulncheck
       - run: for system in linux darwin windows; do GOOS=$system "$RUNNER_TEMP/govulncheck" ./...; done

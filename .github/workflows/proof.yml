@@ -36,7 +36,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       # The tests run as root, with the runner's caches, which setup-go restores and saves.
       - if: matrix.part != 'kernels'
@@ -48,6 +48,6 @@ jobs:
       - if: matrix.part == 'kernels'
         run: |
           docker run --rm --init --cap-add SYS_PTRACE --env CI=true --env GOFLAGS=-buildvcs=false \
-            --volume "$PWD:/source" --workdir /source golang:1.26-bookworm make proof PART=kernels
+            --volume "$PWD:/source" --workdir /source golang:1.27-bookworm make proof PART=kernels
       - if: matrix.part != 'kernels'
         run: sudo chown -R "$USER" "$(go env GOCACHE)" "$(go env GOMODCACHE)"

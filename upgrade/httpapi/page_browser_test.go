@@ -147,7 +147,7 @@ func axe(t *testing.T, b *browsertest.Browser) func(where string) {
 		return func(string) {}
 	}
 	dir := t.TempDir()
-	fetch := exec.Command(hosttest.Tool(t, "npm"), "install", "--prefix", dir, "--no-save", "--ignore-scripts", "axe-core@4.14.1")
+	fetch := exec.Command(hosttest.Tool(t, "npm"), "install", "--prefix", dir, "--no-save", "--ignore-scripts", "axe-core@4.14.2")
 	if out, err := fetch.CombinedOutput(); err != nil {
 		t.Fatalf("fetch axe-core: %v\n%s", err, out)
 	}

@@ -347,16 +347,6 @@ func (p *specimen) exchange(t *testing.T, header, body string, sendNext bool) st
 	return fmt.Sprintf("%d %s close=%v next=%v", resp.StatusCode, text, resp.Close, err)
 }
 
-// earlyStatusCloses reports whether net/http closes the connection if a handler sets the status before it reads a body
-// that waits for 100 Continue. It does since Go 1.27.
-func earlyStatusCloses(t *testing.T) bool {
-	plain := newSpecimen(t, false, 1, func(w http.ResponseWriter, r *http.Request) {
-		w.WriteHeader(http.StatusAccepted)
-		io.Copy(io.Discard, r.Body)
-	})
-	return strings.Contains(plain.post(t, "Content-Length: 1\r\nExpect: 100-continue\r\n", "x"), "close=true")
-}
-
 func TestMaxBytesReader(t *testing.T) {
 	const limit = 1000
 	reply := func(w http.ResponseWriter, code int, err error) {
@@ -385,7 +375,6 @@ func TestMaxBytesReader(t *testing.T) {
 			io.Copy(io.Discard, http.MaxBytesReader(w, r.Body, limit))
 		},
 	}
-	closes := earlyStatusCloses(t)
 	for name, h := range handlers {
 		for _, size := range []int{512, limit, limit + 1, 5 * limit, 1 << 20} {
 			if size == limit+1 && strings.HasPrefix(name, "the ") {
@@ -402,7 +391,8 @@ func TestMaxBytesReader(t *testing.T) {
 			} {
 				t.Run(fmt.Sprint(name, "/", size, "/", i), func(t *testing.T) {
 					want, post := want, (*specimen).post
-					if closes && name == "the status comes first" && strings.Contains(request[0], "Expect") {
+					if name == "the status comes first" && strings.Contains(request[0], "Expect") {
+						// net/http closes the connection if the status precedes the reading of such a body.
 						// No limit is involved, so the server does not linger, and a next request could cause a reset.
 						want, post = "close=true next=EOF", (*specimen).postLast
 					}

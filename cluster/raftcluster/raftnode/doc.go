@@ -14,7 +14,7 @@
 //
 // # Versions of raft
 //
-// The package is tested with hashicorp/raft v1.7.2 and v1.8.0, and both read the same
+// The package is tested with hashicorp/raft v1.7.3 and v1.8.0, and both read the same
 // files. With v1.8.0, raft-boltdb/v2 must not be v2.3.1, which imports a package that the
 // go-metrics of that raft no longer has. If the build fails with "does not contain package
 // github.com/hashicorp/go-metrics/compat", run:
