@@ -74,8 +74,7 @@ func Example() {
 func ExampleError() {
 	page := "<!DOCTYPE html><title>Please log in</title>"
 	_, err := archive.ReadHead(bytes.NewReader([]byte(page)), int64(len(page)))
-	var refusal *archive.Error
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*archive.Error](err); ok {
 		fmt.Println(refusal.Reason)
 		fmt.Println(refusal.Detail)
 		fmt.Println(refusal.Remedy())

@@ -32,8 +32,7 @@ func FuzzScan(f *testing.F) {
 func fuzzOne(t *testing.T, b []byte) {
 	h, err := archive.ReadHead(bytes.NewReader(b), int64(len(b)))
 	if err != nil {
-		var e *archive.Error
-		if !errors.As(err, &e) {
+		if _, ok := errors.AsType[*archive.Error](err); !ok {
 			t.Errorf("not a refusal: %v", err)
 		}
 		return

@@ -20,7 +20,7 @@ var server = fakeBinary()
 func releaseZip(files []archivertest.ZipFile, end archivertest.ZipEnd) []byte {
 	good := []archivertest.ZipFile{
 		{Name: "sha256sums", Content: sumsOf(map[string]string{"bin/linux/amd64/server": server})},
-		{Name: "bin/linux/amd64/server", Content: server, Attributes: archivertest.Ptr(uint32(0o100755 << 16))},
+		{Name: "bin/linux/amd64/server", Content: server, Attributes: new(uint32(0o100755 << 16))},
 	}
 	var all []archivertest.ZipFile
 	for _, g := range good {
@@ -69,7 +69,7 @@ func TestZipCases(t *testing.T) { checkCases(t, zipCases()) }
 
 // zipCases returns usual, odd and hostile zip archives. Each name begins with the number of its class.
 func zipCases() []archiveCase {
-	mode := func(m uint32) *uint32 { return archivertest.Ptr(m << 16) }
+	mode := func(m uint32) *uint32 { return new(m << 16) }
 	prog := func(f archivertest.ZipFile) []byte {
 		f.Name, f.Content = serverPath, server
 		return releaseZip([]archivertest.ZipFile{f}, archivertest.ZipEnd{})
@@ -132,24 +132,24 @@ func zipCases() []archiveCase {
 		{"28 sticky", prog(archivertest.ZipFile{Attributes: mode(0o101755)}), archive.SetuidRefused},
 		{"28 setuid without type, from DOS", prog(archivertest.ZipFile{Attributes: mode(0o4755), MadeBy: 20}), archive.SetuidRefused},
 		{"29 directory with data", withFile(archivertest.ZipFile{Name: "d/", Content: "x"}), archive.SpecialFile},
-		{"29 directory of jar", releaseZip([]archivertest.ZipFile{{Name: "d/", Method: archivertest.Ptr(uint16(8)), Data: []byte{3, 0}}}, archivertest.ZipEnd{}), ""},
-		{"29 directory with two other bytes", releaseZip([]archivertest.ZipFile{{Name: "d/", Method: archivertest.Ptr(uint16(8)), Data: []byte("xx")}}, archivertest.ZipEnd{}), ""},
+		{"29 directory of jar", releaseZip([]archivertest.ZipFile{{Name: "d/", Method: new(uint16(8)), Data: []byte{3, 0}}}, archivertest.ZipEnd{}), ""},
+		{"29 directory with two other bytes", releaseZip([]archivertest.ZipFile{{Name: "d/", Method: new(uint16(8)), Data: []byte("xx")}}, archivertest.ZipEnd{}), ""},
 		{"30 directory mode", withFile(archivertest.ZipFile{Name: "d", Attributes: mode(0o040755)}), archive.SpecialFile},
-		{"30 DOS directory", withFile(archivertest.ZipFile{Name: "d", Attributes: archivertest.Ptr(uint32(0x10))}), ""},
+		{"30 DOS directory", withFile(archivertest.ZipFile{Name: "d", Attributes: new(uint32(0x10))}), ""},
 		{"31 local name", prog(archivertest.ZipFile{LocalName: "bin/linux/amd64/sErver"}), ""},
-		{"32 local method", prog(archivertest.ZipFile{LocalMethod: archivertest.Ptr(uint16(8))}), ""},
-		{"32 local flags", prog(archivertest.ZipFile{LocalFlags: archivertest.Ptr(uint16(2))}), ""},
-		{"33 local size", prog(archivertest.ZipFile{LocalSize: archivertest.Ptr(size + 1)}), ""},
-		{"34 local CRC", prog(archivertest.ZipFile{LocalCRC: archivertest.Ptr(crc + 1)}), ""},
-		{"35 wrong CRC", prog(archivertest.ZipFile{CRC: archivertest.Ptr(crc + 1)}), archive.Corrupt},
-		{"36 no CRC", prog(archivertest.ZipFile{CRC: archivertest.Ptr(uint32(0))}), ""},
-		{"37 size too small", prog(archivertest.ZipFile{Deflate: true, Size: archivertest.Ptr(size - 1)}), archive.Corrupt},
-		{"38 size too large", prog(archivertest.ZipFile{Deflate: true, Size: archivertest.Ptr(size + 1)}), archive.Corrupt},
-		{"39 stored with two sizes", prog(archivertest.ZipFile{Size: archivertest.Ptr(size - 1)}), archive.Corrupt},
+		{"32 local method", prog(archivertest.ZipFile{LocalMethod: new(uint16(8))}), ""},
+		{"32 local flags", prog(archivertest.ZipFile{LocalFlags: new(uint16(2))}), ""},
+		{"33 local size", prog(archivertest.ZipFile{LocalSize: new(size + 1)}), ""},
+		{"34 local CRC", prog(archivertest.ZipFile{LocalCRC: new(crc + 1)}), ""},
+		{"35 wrong CRC", prog(archivertest.ZipFile{CRC: new(crc + 1)}), archive.Corrupt},
+		{"36 no CRC", prog(archivertest.ZipFile{CRC: new(uint32(0))}), ""},
+		{"37 size too small", prog(archivertest.ZipFile{Deflate: true, Size: new(size - 1)}), archive.Corrupt},
+		{"38 size too large", prog(archivertest.ZipFile{Deflate: true, Size: new(size + 1)}), archive.Corrupt},
+		{"39 stored with two sizes", prog(archivertest.ZipFile{Size: new(size - 1)}), archive.Corrupt},
 		{"40 encrypted", prog(archivertest.ZipFile{Flags: 1}), archive.Encrypted},
-		{"41 bzip2", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(12))}), archive.Unsupported},
-		{"41 zstd", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(93))}), archive.Unsupported},
-		{"41 AES", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(99))}), archive.Unsupported},
+		{"41 bzip2", prog(archivertest.ZipFile{Method: new(uint16(12))}), archive.Unsupported},
+		{"41 zstd", prog(archivertest.ZipFile{Method: new(uint16(93))}), archive.Unsupported},
+		{"41 AES", prog(archivertest.ZipFile{Method: new(uint16(99))}), archive.Unsupported},
 		{"41 patch flag", prog(archivertest.ZipFile{Flags: 0x20}), ""},
 		{"42 disk of entry", prog(archivertest.ZipFile{Disk: 7}), ""},
 		{"42 disk of end", ending(archivertest.ZipEnd{Disk: 1}), ""},
@@ -163,30 +163,30 @@ func zipCases() []archiveCase {
 		{"43 extra of jar with data", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0xcafe, "x")}), ""},
 		{"45 extra cut off", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(0x5455, "abcd")[:6]}), ""},
 		{"45 extra of three bytes", prog(archivertest.ZipFile{Extra: []byte{0x55, 0x54, 0}}), ""},
-		{"46 corrupt deflate", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(8)), Data: []byte("\xff\xff\xff\xff\xff\xff")}), archive.Corrupt},
-		{"47 bytes behind deflate", prog(archivertest.ZipFile{Method: archivertest.Ptr(uint16(8)), Data: append(archivertest.Deflated(server), "hidden"...)}), archive.Corrupt},
-		{"48 offset beyond end", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(1 << 20))}), archive.Malformed},
-		{"49 offset into data", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(3))}), archive.Malformed},
-		{"50 zip64 marks", prog(archivertest.ZipFile{Offset: archivertest.Ptr(uint32(0xffffffff))}), archive.Truncated},
-		{"51 packed past end", prog(archivertest.ZipFile{Deflate: true, Packed: archivertest.Ptr(uint32(1 << 20))}), archive.Overlap},
+		{"46 corrupt deflate", prog(archivertest.ZipFile{Method: new(uint16(8)), Data: []byte("\xff\xff\xff\xff\xff\xff")}), archive.Corrupt},
+		{"47 bytes behind deflate", prog(archivertest.ZipFile{Method: new(uint16(8)), Data: append(archivertest.Deflated(server), "hidden"...)}), archive.Corrupt},
+		{"48 offset beyond end", prog(archivertest.ZipFile{Offset: new(uint32(1 << 20))}), archive.Malformed},
+		{"49 offset into data", prog(archivertest.ZipFile{Offset: new(uint32(3))}), archive.Malformed},
+		{"50 zip64 marks", prog(archivertest.ZipFile{Offset: new(uint32(0xffffffff))}), archive.Truncated},
+		{"51 packed past end", prog(archivertest.ZipFile{Deflate: true, Packed: new(uint32(1 << 20))}), archive.Overlap},
 		{"52 zip64 extra", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(1, "abc")}), ""},
-		{"53 zip64 size", prog(archivertest.ZipFile{Size: archivertest.Ptr(uint32(0xffffffff)), Extra: archivertest.ExtraField(1, "\x00\x00\x00\x00\x00\x00\x00\x40")}), archive.TooLarge},
+		{"53 zip64 size", prog(archivertest.ZipFile{Size: new(uint32(0xffffffff)), Extra: archivertest.ExtraField(1, "\x00\x00\x00\x00\x00\x00\x00\x40")}), archive.TooLarge},
 		{"53 zip64 end record", withZip64End(good, 2), ""},
 		{"53 zip64 with 257 entries", withZip64End(good, 257), archive.TooManyFiles},
 		{"53 version 45", prog(archivertest.ZipFile{Need: 45}), ""},
 		{"54 descriptor", prog(archivertest.ZipFile{Flags: 8}), ""},
-		{"54 descriptor, size known", prog(archivertest.ZipFile{Flags: 8, LocalSize: archivertest.Ptr(size)}), ""},
-		{"54 descriptor, another size", prog(archivertest.ZipFile{Flags: 8, LocalSize: archivertest.Ptr(size + 1)}), ""},
+		{"54 descriptor, size known", prog(archivertest.ZipFile{Flags: 8, LocalSize: new(size)}), ""},
+		{"54 descriptor, another size", prog(archivertest.ZipFile{Flags: 8, LocalSize: new(size + 1)}), ""},
 		{"54 descriptor, deflated", prog(archivertest.ZipFile{Flags: 8, Deflate: true}), ""},
 		{"55 descriptor CRC", prog(archivertest.ZipFile{Flags: 8, Descriptor: archivertest.Descriptor(crc+1, size, size)}), archive.Corrupt},
 		{"56 no descriptor", prog(archivertest.ZipFile{Flags: 8, Descriptor: []byte{}}), archive.Corrupt},
 		{"57 descriptor size", prog(archivertest.ZipFile{Flags: 8, Descriptor: archivertest.Descriptor(crc, size, size+1)}), ""},
-		{"58 full overlap", two(archivertest.ZipFile{Name: "a"}, archivertest.ZipFile{Name: "b", NoLocal: true, Offset: archivertest.Ptr(uint32(0))}), archive.FileNotListed},
+		{"58 full overlap", two(archivertest.ZipFile{Name: "a"}, archivertest.ZipFile{Name: "b", NoLocal: true, Offset: new(uint32(0))}), archive.FileNotListed},
 		{"59 listed twice", releaseZip([]archivertest.ZipFile{{Name: "a"}, {Name: "a", NoLocal: true}}, archivertest.ZipEnd{}), archive.DuplicateName},
 		{"60 overlap kernel", overlapKernel(), archive.Overlap},
 		{"61 quoted overlap", quotedOverlap(20, 64<<10), archive.Overlap},
 		{"62 bomb", withFile(archivertest.ZipFile{Name: "z", Content: strings.Repeat("\x00", 3<<20), Deflate: true}), archive.TooLarge},
-		{"62 impossible ratio", withFile(archivertest.ZipFile{Name: "z", Deflate: true, Size: archivertest.Ptr(uint32(1 << 20)), Content: "z"}), archive.Corrupt},
+		{"62 impossible ratio", withFile(archivertest.ZipFile{Name: "z", Deflate: true, Size: new(uint32(1 << 20)), Content: "z"}), archive.Corrupt},
 		{"63 hidden entry", releaseZip([]archivertest.ZipFile{{Name: "h", NoCentral: true, Content: "x"}, {Name: "z"}}, archivertest.ZipEnd{}), archive.FileNotListed},
 		{"63 hidden entry last", releaseZip([]archivertest.ZipFile{{Name: "h", NoCentral: true, Content: "x"}}, archivertest.ZipEnd{}), ""},
 		{"64 gap", ending(archivertest.ZipEnd{Gap: []byte("junk")}), ""},
@@ -196,15 +196,15 @@ func zipCases() []archiveCase {
 		{"66 trailing junk", ending(archivertest.ZipEnd{Trailer: []byte("junk")}), ""},
 		{"67 two archives", ending(archivertest.ZipEnd{Prefix: good}), ""},
 		{"68 archive in comment", ending(archivertest.ZipEnd{Comment: string(good)}), ""},
-		{"69 count lower", ending(archivertest.ZipEnd{Count: archivertest.Ptr(uint16(1))}), archive.Truncated},
-		{"69 count higher", ending(archivertest.ZipEnd{Count: archivertest.Ptr(uint16(3))}), archive.Truncated},
-		{"69 two counts", ending(archivertest.ZipEnd{CountOnDisk: archivertest.Ptr(uint16(1))}), ""},
-		{"70 65537 entries, said to be one", archivertest.Zip(many(65537), archivertest.ZipEnd{Count: archivertest.Ptr(uint16(1))}), archive.TooManyFiles},
+		{"69 count lower", ending(archivertest.ZipEnd{Count: new(uint16(1))}), archive.Truncated},
+		{"69 count higher", ending(archivertest.ZipEnd{Count: new(uint16(3))}), archive.Truncated},
+		{"69 two counts", ending(archivertest.ZipEnd{CountOnDisk: new(uint16(1))}), ""},
+		{"70 65537 entries, said to be one", archivertest.Zip(many(65537), archivertest.ZipEnd{Count: new(uint16(1))}), archive.TooManyFiles},
 		{"71 257 entries", releaseZip(many(255), archivertest.ZipEnd{}), archive.TooManyFiles},
 		{"71 256 entries", releaseZip(many(254), archivertest.ZipEnd{}), archive.FileNotListed},
-		{"72 comment length", ending(archivertest.ZipEnd{CommentLen: archivertest.Ptr(uint16(9))}), archive.Truncated},
-		{"73 directory offset", ending(archivertest.ZipEnd{DirOffset: archivertest.Ptr(uint32(1 << 30))}), archive.Malformed},
-		{"73 directory size", ending(archivertest.ZipEnd{DirSize: archivertest.Ptr(uint32(10))}), ""},
+		{"72 comment length", ending(archivertest.ZipEnd{CommentLen: new(uint16(9))}), archive.Truncated},
+		{"73 directory offset", ending(archivertest.ZipEnd{DirOffset: new(uint32(1 << 30))}), archive.Malformed},
+		{"73 directory size", ending(archivertest.ZipEnd{DirSize: new(uint32(10))}), ""},
 		{"74 empty file", nil, archive.NotAnArchive},
 		{"74 empty archive", archivertest.Zip(nil, archivertest.ZipEnd{}), archive.NoSums},
 		{"74 truncated tail", good[:len(good)-5], archive.Truncated},
@@ -243,7 +243,7 @@ func overlapKernel() []byte {
 	files := []archivertest.ZipFile{kernel}
 	for i := range 50 {
 		f := kernel
-		f.Name, f.NoLocal, f.Offset = fmt.Sprintf("k%d", i), true, archivertest.Ptr(uint32(0))
+		f.Name, f.NoLocal, f.Offset = fmt.Sprintf("k%d", i), true, new(uint32(0))
 		files = append(files, f)
 	}
 	return archivertest.Zip(files, archivertest.ZipEnd{})
@@ -268,7 +268,7 @@ func quotedOverlap(n int, kernel int) []byte {
 			block = le.AppendUint16(block, ^uint16(len(head)))
 			data = append(append(block, head...), data...)
 		}
-		f := archivertest.ZipFile{Name: fmt.Sprintf("%02d", i), Method: archivertest.Ptr(uint16(8)), Data: data, Content: string(content)}
+		f := archivertest.ZipFile{Name: fmt.Sprintf("%02d", i), Method: new(uint16(8)), Data: data, Content: string(content)}
 		one := archivertest.Zip([]archivertest.ZipFile{f}, archivertest.ZipEnd{})
 		body = one[:30+len(f.Name)+len(data)]
 		files = append([]archivertest.ZipFile{f}, files...)
@@ -281,7 +281,7 @@ func quotedOverlap(n int, kernel int) []byte {
 		if i > 0 {
 			files[i].NoLocal = true
 		}
-		files[i].Offset = archivertest.Ptr(uint32(offsets[i]))
+		files[i].Offset = new(uint32(offsets[i]))
 	}
 	return archivertest.Zip(files, archivertest.ZipEnd{})
 }

@@ -22,7 +22,7 @@ func TestQuorum(t *testing.T) {
 // members reads a line such as "a b! c?": ! is not healthy, ? has no vote.
 func members(line string) []cluster.Member {
 	var all []cluster.Member
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		all = append(all, cluster.Member{
 			ID:      cluster.MemberID(strings.Trim(word, "!?")),
 			Voter:   !strings.Contains(word, "?"),

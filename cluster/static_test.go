@@ -21,7 +21,7 @@ import (
 // in members; * marks the leader.
 func statics(line string, probe func(context.Context, cluster.Member) (cluster.Member, error)) []cluster.Membership {
 	var all []cluster.Member
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		m := members(strings.Trim(word, "*"))[0]
 		m.Leader = strings.Contains(word, "*")
 		m.Addr = "http://" + string(m.ID)

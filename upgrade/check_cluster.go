@@ -164,8 +164,7 @@ func refusalWithoutExcluded(v decide.View, excluded []string) *Refusal {
 		v.Members[i].Healthy = !slices.Contains(excluded, id) || (m.Healthy && v.LibraryTooOld(id))
 	}
 
-	var refusal *Refusal
-	if errors.As(v.Startable(decide.Launch{Forget: excluded}), &refusal) {
+	if refusal, ok := errors.AsType[*Refusal](v.Startable(decide.Launch{Forget: excluded})); ok {
 		return refusal
 	}
 	return nil

@@ -31,7 +31,7 @@ type staticCluster struct {
 
 func newStaticCluster(line string) *staticCluster {
 	c := &staticCluster{}
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		id := strings.Trim(word, "*!?")
 		c.members = append(c.members, cluster.Member{ID: cluster.MemberID(id), Addr: "http://" + id,
 			Leader: strings.Contains(word, "*"), Healthy: !strings.Contains(word, "!"), Voter: !strings.Contains(word, "?")})

@@ -266,8 +266,7 @@ func (o *Orchestrator) prepareRetry(ctx context.Context, err error) {
 	o.timers.interrupt()
 	o.noteShortage(err)
 
-	var unreadable readError
-	if errors.As(err, &unreadable) {
+	if _, ok := errors.AsType[readError](err); ok {
 		o.rolling.Interrupt()
 		o.trial.RecordUnreadable(ctx, err, o.lastRun())
 	}

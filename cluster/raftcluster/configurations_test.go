@@ -12,7 +12,7 @@ import (
 func TestConfigurations(t *testing.T) {
 	parse := func(line string) []raft.Server {
 		var all []raft.Server
-		for _, word := range strings.Fields(line) {
+		for word := range strings.FieldsSeq(line) {
 			id, address, _ := strings.Cut(word, "@")
 			s := raft.Server{ID: raft.ServerID(strings.Trim(id, "?")), Address: raft.ServerAddress(address)}
 			if strings.Contains(id, "?") {

@@ -37,7 +37,7 @@ func (h *deployment) holdings(pid int) []string {
 	}
 	for _, thread := range threads {
 		children, _ := os.ReadFile(filepath.Join(proc, "task", thread.Name(), "children"))
-		for range strings.Fields(string(children)) {
+		for range strings.FieldsSeq(string(children)) {
 			all = append(all, "a child")
 		}
 	}

@@ -235,8 +235,7 @@ func (s *Server) keepExitCodes(cmd *cobra.Command) {
 
 // exitOn exits the process if err carries an exit code, and otherwise returns err. The command has already printed it.
 func exitOn(err error) error {
-	var exit *upgradecmd.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*upgradecmd.ExitError](err); ok {
 		os.Exit(exit.Code)
 	}
 	return err

@@ -60,8 +60,7 @@ func transportError(ctx context.Context, from, via string, err error) error {
 func refuseUnreachable(from, via string, err error) error {
 	refusal := &api.Refusal{Kind: api.Unavailable, Reason: ReasonUnreachable, Message: "no answer from " + from}
 	explained := &cause{err: err} // err, with a plain text for the operator
-	var certErr *tls.CertificateVerificationError
-	if errors.As(err, &certErr) {
+	if certErr, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		refusal.Reason = ReasonCertificate // asking again does not help
 		refusal.Message = "the certificate of " + from + " is not trusted"
 		explained.text, refusal.Remedy = certificateFault(certErr.Err)

@@ -238,8 +238,7 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 
 	// A lost quorum or database explains the errors of the other servers, and a trial shows that the server responds.
 	// So the watch keeps these to report at the end of the round.
-	var refusal *api.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](err); ok {
 		switch refusal.Reason {
 		case reasons.NoQuorum, reasons.RecordUnavailable, reasons.OnTrial:
 			w.roundCause = err
@@ -284,8 +283,7 @@ func (w *watch) mayRetry(server string, err error) bool {
 	}
 
 	// A starting server or its proxy may return almost any error, so most are retried. A denied permission is final.
-	var refusal *api.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](err); ok {
 		return refusal.Kind != api.Forbidden
 	}
 	var failed *Error

@@ -221,8 +221,7 @@ func authorizationRefusal(err error, remedy string) *api.Refusal {
 			Remedy:  "Send valid credentials; the token may have expired."}
 	}
 
-	var own *api.Refusal
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*api.Refusal](err); ok {
 		return own
 	}
 	return &api.Refusal{Kind: api.Forbidden, Reason: ReasonForbidden, Message: err.Error(), Remedy: remedy}

@@ -227,7 +227,7 @@ func TestPageCancelsDuringATurn(t *testing.T) {
 	b.Type("#reason", "once more")
 	b.Click("Cancel the upgrade")
 	<-asked
-	status.Phase = some("cancelling")
+	status.Phase = new("cancelling")
 	f.show(status)
 	b.AwaitText("is being cancelled")
 	b.Await("!$('ask').open")

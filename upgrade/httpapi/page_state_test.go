@@ -143,8 +143,6 @@ func (f *pageFake) Start(_ context.Context, o upgrade.StartOptions) (string, err
 	return "r1", f.no
 }
 
-func some[T any](v T) *T { return &v }
-
 // turn returns a turn with the given times, in seconds before now. 0 means not yet.
 func turn(began, left, back, ended float64) *api.StatusTurn {
 	at := func(s float64) time.Time {
@@ -177,7 +175,7 @@ func fleetState(n, done, busy int) upgrade.Status {
 	return s
 }
 
-func ago(d time.Duration) *time.Time { return some(time.Now().Add(-d)) }
+func ago(d time.Duration) *time.Time { return new(time.Now().Add(-d)) }
 
 // pageStates are a cluster of three in the states that the page has to show, as the members
 // report them.
@@ -221,7 +219,7 @@ func pageStates() map[string]upgrade.Status {
 	none.Run, none.Transcript, none.Progress = nil, api.StatusTranscript{}, api.Progress{}
 	none.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		for _, m := range []*upgrade.StatusMember{m1, m2, m3} {
-			m.Version, m.Previous = "1.1.0", some("1.0.0")
+			m.Version, m.Previous = "1.1.0", new("1.0.0")
 		}
 	})
 	all["none"] = none
@@ -246,11 +244,11 @@ func pageStates() map[string]upgrade.Status {
 	all["staged"] = staged
 
 	working := base("working", "pause", "unstage")
-	working.Run.BackTo, working.Progress.Done, working.Left = some("1.0.0"), 1, 20*time.Minute
+	working.Run.BackTo, working.Progress.Done, working.Left = new("1.0.0"), 1, 20*time.Minute
 	working.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
-		m1.Reason = some("LeaderGoesLast")
+		m1.Reason = new("LeaderGoesLast")
 		m2.Version, m2.State, m2.Took, m2.Away = "1.1.0", "done", 12, 1.3
-		m3.State, m3.Since, m3.Until, m3.Healthy = "restarting", ago(3*time.Second), some(time.Now().Add(12*time.Minute)), false
+		m3.State, m3.Since, m3.Until, m3.Healthy = "restarting", ago(3*time.Second), new(time.Now().Add(12*time.Minute)), false
 		m2.Turn, m3.Turn, m2.Away = turn(20, 17, 16, 6), turn(6, 3, 0, 0), 600 // allows a start to take this long
 	})
 	all["working"] = working
@@ -260,14 +258,14 @@ func pageStates() map[string]upgrade.Status {
 	trial.Waiting = &tracking.Waiting{Gate: "C", Reason: "Soaking", Member: "m3", Message: "m3 is healthy",
 		Until: time.Now().Add(7 * time.Second)}
 	trial.Members[2] = upgrade.StatusMember{ID: "m3", Role: "voter", Healthy: true, Version: "1.1.0", State: "rejoining",
-		Reason: some("Soaking"), Since: ago(3 * time.Minute), PutBackAt: some(time.Now().Add(2 * time.Minute)), Turn: turn(6, 4, 3, 0)}
+		Reason: new("Soaking"), Since: ago(3 * time.Minute), PutBackAt: new(time.Now().Add(2 * time.Minute)), Turn: turn(6, 4, 3, 0)}
 	trial.Members[1].Away = 0.6
 	all["trial"] = trial
 
 	unready := trial
 	unready.Members = slices.Clone(trial.Members)
 	unready.Waiting = &tracking.Waiting{Gate: "C", Reason: "ServerNotReady", Member: "m3", Message: "m3 is not ready: no index", Do: "look"}
-	unready.Members[2].Reason, unready.Members[2].Message = some("ServerNotReady"), some("m3 is not ready: no index")
+	unready.Members[2].Reason, unready.Members[2].Message = new("ServerNotReady"), new("m3 is not ready: no index")
 	all["unready"] = unready
 
 	killed := trial
@@ -280,54 +278,54 @@ func pageStates() map[string]upgrade.Status {
 	all["paused"] = paused
 
 	wave := base("working", "pause", "unstage")
-	wave.Run.BackTo, wave.Progress = some("1.0.0"), api.Progress{Done: 1, Skipped: 1, Total: 5}
+	wave.Run.BackTo, wave.Progress = new("1.0.0"), api.Progress{Done: 1, Skipped: 1, Total: 5}
 	wave.Waves = &api.Waves{Rollout: tracking.Rollout{Waves: "1,3"}, Sizes: []int{1, 3, 1}, Current: 2, AtOnce: 3, Failed: []string{"m4"}}
 	wave.Members = append(slices.Clone(working.Members), working.Members[2], working.Members[2])
-	wave.Members[3] = upgrade.StatusMember{ID: "m4", Healthy: true, Version: "1.0.0", State: "failed", Message: some("put 1.0.0 back")}
+	wave.Members[3] = upgrade.StatusMember{ID: "m4", Healthy: true, Version: "1.0.0", State: "failed", Message: new("put 1.0.0 back")}
 	wave.Members[4].ID = "m5"
 	all["wave"] = wave
 
 	waiting := base("working", "pause", "unstage")
-	waiting.Run.BackTo, waiting.Progress.Done = some("1.0.0"), 1
+	waiting.Run.BackTo, waiting.Progress.Done = new("1.0.0"), 1
 	waiting.Waiting = &tracking.Waiting{Gate: "A", Reason: "MemberUnhealthy", Member: "m3", Because: []string{"m2"}, Message: "m3 may not restart while m2 does not answer",
 		Since: *ago(4 * time.Minute), Until: time.Now().Add(41 * time.Minute), Owner: "the time of m3", Do: "bring m2 back"}
 	waiting.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
-		m1.Reason = some("LeaderGoesLast")
+		m1.Reason = new("LeaderGoesLast")
 		m2.Version, m2.State, m2.Healthy, m2.Ill = "1.1.0", "done", false, ago(4*time.Minute)
-		m2.Silent, m1.Certificate = "connection refused", some(time.Now().Add(9*24*time.Hour))
-		m3.Reason, m3.Message = some("MemberUnhealthy"), some("m3 may not restart while m2 does not answer")
+		m2.Silent, m1.Certificate = "connection refused", new(time.Now().Add(9*24*time.Hour))
+		m3.Reason, m3.Message = new("MemberUnhealthy"), new("m3 may not restart while m2 does not answer")
 	})
 	all["waiting"] = waiting
 
 	hangs := base("working", "pause", "unstage")
-	hangs.Run.BackTo = some("1.0.0")
+	hangs.Run.BackTo = new("1.0.0")
 	hangs.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
-		m1.Reason, m3.Reason = some("LeaderGoesLast"), some("OtherInFlight")
-		m2.State, m2.Since, m2.Until, m2.Healthy = "restarting", ago(45*time.Second), some(time.Now().Add(7*time.Minute)), false
-		m2.Turn, m2.PutBackAt, m2.ProgramPath = turn(48, 45, 0, 0), some(time.Now().Add(75*time.Second)), "/srv/my apps/raftkvd"
+		m1.Reason, m3.Reason = new("LeaderGoesLast"), new("OtherInFlight")
+		m2.State, m2.Since, m2.Until, m2.Healthy = "restarting", ago(45*time.Second), new(time.Now().Add(7*time.Minute)), false
+		m2.Turn, m2.PutBackAt, m2.ProgramPath = turn(48, 45, 0, 0), new(time.Now().Add(75*time.Second)), "/srv/my apps/raftkvd"
 	})
 	hangs.Waiting = &tracking.Waiting{Reason: "NotBackYet", Member: "m2", Message: "m2 is restarting, and does not answer", Do: "look"}
 	all["hangs"] = hangs
 
 	failed := base("failed", "retry", "rollback", "unstage")
-	failed.Run.BackTo, failed.Run.Result, failed.Run.Reason, failed.Run.FailedMember = some("1.0.0"), some("failed"), some("PutBack"), some("m3")
+	failed.Run.BackTo, failed.Run.Result, failed.Run.Reason, failed.Run.FailedMember = new("1.0.0"), new("failed"), new("PutBack"), new("m3")
 	failed.Run.Message = "1.1.0 ended 3 times on m3, and 1.0.0 was put back there"
-	failed.FinalState = some("failed: " + failed.Run.Message + ". Next: stage a release without that fault, of which the log of m3 may say more. Now: m1 1.0.0, m2 1.1.0, m3 1.0.0.")
+	failed.FinalState = new("failed: " + failed.Run.Message + ". Next: stage a release without that fault, of which the log of m3 may say more. Now: m1 1.0.0, m2 1.1.0, m3 1.0.0.")
 	failed.Progress.Done, failed.Versions = 1, map[string]int{"1.0.0": 2, "1.1.0": 1}
 	failed.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		m2.Version, m2.State = "1.1.0", "done"
-		m3.State, m3.Reason, m3.Message = "failed", some("PutBack"), some("1.1.0 ended 3 times, and 1.0.0 was put back")
+		m3.State, m3.Reason, m3.Message = "failed", new("PutBack"), new("1.1.0 ended 3 times, and 1.0.0 was put back")
 		m2.Turn, m3.Turn = turn(30, 27, 26, 16), turn(16, 13, 12, 9)
 		m3.Output = []string{"panic: <b>index</b> out of range", "", "goroutine 1 [running]:", "main.open()"}
 	})
 	all["failed"] = failed
 
 	finished := base("finished", "rollback", "commit", "unstage")
-	finished.Run.BackTo, finished.Run.Result, finished.Progress.Done = some("1.0.0"), some("finished"), 3
-	finished.FinalState = some("finished: raftkvd 1.1.0 on m2, m3, m1 in 41 s")
+	finished.Run.BackTo, finished.Run.Result, finished.Progress.Done = new("1.0.0"), new("finished"), 3
+	finished.FinalState = new("finished: raftkvd 1.1.0 on m2, m3, m1 in 41 s")
 	finished.Members = members(func(m1, m2, m3 *upgrade.StatusMember) {
 		for _, m := range []*upgrade.StatusMember{m1, m2, m3} {
-			m.Version, m.State, m.Previous = "1.1.0", "done", some("1.0.0")
+			m.Version, m.State, m.Previous = "1.1.0", "done", new("1.0.0")
 		}
 		m1.Role, m2.Role = "voter", "leader"
 	})

@@ -99,8 +99,7 @@ func redactRefusal(refusal *api.Refusal) *api.Refusal {
 
 	// Of the cause, keep only the error number, which names no path.
 	brief.Err = nil
-	var errno syscall.Errno
-	if errors.As(refusal.Err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](refusal.Err); ok {
 		brief.Err = errno
 	}
 

@@ -172,8 +172,7 @@ func (b *body) truncatedError(err error) *api.Refusal {
 	if b.want >= 0 {
 		text += fmt.Sprintf(" of %d", b.want)
 	}
-	var limit *http.MaxBytesError
-	if errors.As(err, &limit) {
+	if limit, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		text += fmt.Sprintf(", at a limit of %d", limit.Limit)
 	}
 

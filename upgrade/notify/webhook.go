@@ -175,8 +175,7 @@ func (w *webhook) post(ctx context.Context, id string, b body) error {
 	response, err := w.client.Do(request)
 	if err != nil {
 		// Omit the address, because knowing it is often enough to post there.
-		var urlErr *url.Error
-		if errors.As(err, &urlErr) {
+		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err
 		}
 		return fmt.Errorf("notify: the webhook at %s is unreachable: %w", w.to.Host, err)

@@ -181,7 +181,7 @@ func (c loadConfig) ask(client *http.Client, scheme, method, path string, ms int
 // plainError leaves out ports, so that equal causes count together.
 func plainError(err error) error {
 	var b strings.Builder
-	for _, f := range strings.Fields(err.Error()) {
+	for f := range strings.FieldsSeq(err.Error()) {
 		if !strings.Contains(f, "127.") {
 			b.WriteString(f + " ")
 		}

@@ -22,8 +22,6 @@ type crowd struct {
 	sick  bool // every member that can has something wrong with it, and the server lists all members in its texts
 }
 
-func ptr[T any](v T) *T { return &v }
-
 func (c crowd) id(i int) string {
 	if c.long {
 		return fmt.Sprintf("provd-%s-%05d", strings.Repeat("x", 52), i+1)
@@ -75,13 +73,13 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 	s := api.Status{Product: "provd", Status: state, ObservedAt: begun, ObservedBy: c.id(0), Versions: map[string]int{},
 		Leader: &api.StatusLeader{Member: c.id(0)}, Fleet: &api.StatusFleet{}, Rollback: &api.StatusRollback{To: "4.11.2"},
 		Run: &api.StatusRun{ID: "01JD7Q8Y7K3F", Kind: "upgrade", Plan: "5d1e90", From: "4.11.2", To: "4.12.0", StartedBy: "jane",
-			Archive: "sha256:73cb38aaaaaaaaaaaa9ac0", SignedBy: []string{"9F2C11AB"}, BackTo: ptr("4.11.2")},
+			Archive: "sha256:73cb38aaaaaaaaaaaa9ac0", SignedBy: []string{"9F2C11AB"}, BackTo: new("4.11.2")},
 		Actions: map[string][]string{"none": {"stage", "rollback", "commit"}, "staged": {"start", "unstage"},
 			"working": {"pause", "unstage"}, "finished": {"rollback", "commit", "unstage"},
 			"failed": {"retry", "rollback", "unstage"}}[state]}
 	began := !situation.Idle(s) && !situation.Staged(&s)
 	if began {
-		s.Waves, s.Run.StartedAt, s.Progress.Total = c.wavesAt(done), ptr(begun.Add(-72*time.Second)), c.n
+		s.Waves, s.Run.StartedAt, s.Progress.Total = c.wavesAt(done), new(begun.Add(-72*time.Second)), c.n
 	}
 	if began && !fail {
 		s.Waves.Rollout.MaxFailures = 0
@@ -99,22 +97,22 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 				m.State, s.Progress.Skipped = "skipped", s.Progress.Skipped+1
 			}
 		case turn < done && fail && (turn == 4 || turn == 7 || c.sick && turn < 200):
-			m.State, m.Reason = "failed", ptr("PutBack")
-			m.Message = ptr("rolled back to 4.11.2: listen udp :67: bind: permission denied")
+			m.State, m.Reason = "failed", new("PutBack")
+			m.Message = new("rolled back to 4.11.2: listen udp :67: bind: permission denied")
 			s.Waves.Failed, s.Progress.Skipped = append(s.Waves.Failed, m.ID), s.Progress.Skipped+1
 			if state == "finished" {
 				m.Expected = "4.12.0"
 			}
 		case turn < done:
-			m.State, m.Version, m.Previous, m.Took = "done", "4.12.0", ptr("4.11.2"), 12
+			m.State, m.Version, m.Previous, m.Took = "done", "4.12.0", new("4.11.2"), 12
 			s.Rollback.Members, s.Progress.Done = append(s.Rollback.Members, m.ID), s.Progress.Done+1
 		case turn < done+busy:
-			m.State, m.Since = []string{"rejoining", "restarting", "prepared"}[turn%3], ptr(begun.Add(-time.Duration(turn%9)*time.Second))
+			m.State, m.Since = []string{"rejoining", "restarting", "prepared"}[turn%3], new(begun.Add(-time.Duration(turn%9)*time.Second))
 			if m.State == "rejoining" {
-				m.Version, m.Message = "4.12.0", ptr("healthy, and must stay healthy")
+				m.Version, m.Message = "4.12.0", new("healthy, and must stay healthy")
 			}
 			if c.sick {
-				m.Healthy, m.Since = false, ptr(begun.Add(-time.Minute))
+				m.Healthy, m.Since = false, new(begun.Add(-time.Minute))
 			}
 		}
 		if c.sick && state != "working" {
@@ -125,8 +123,8 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 	}
 	s.Members[0].Role = "leader"
 	if state == "failed" {
-		s.Run.Reason, s.Run.FailedMember = ptr("PutBack"), ptr(c.id(8))
-		s.FinalState = ptr("failed: " + c.listed("4.12.0 does not start on "+c.id(8)))
+		s.Run.Reason, s.Run.FailedMember = new("PutBack"), new(c.id(8))
+		s.FinalState = new("failed: " + c.listed("4.12.0 does not start on "+c.id(8)))
 	}
 	if c.sick && state == "working" {
 		s.Waiting = &tracking.Waiting{Reason: "TooManyDown", Message: c.listed("are down"), Since: begun, Do: "bring them back",

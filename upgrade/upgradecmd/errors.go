@@ -141,8 +141,7 @@ func (s *session) majorityLines(v term.View) []string {
 
 // stoppedText returns the message for an interrupted command, and mentions --timeout if that was the cause.
 func stoppedText(ctx context.Context) string {
-	var late *timeoutCause
-	if errors.As(context.Cause(ctx), &late) {
+	if late, ok := errors.AsType[*timeoutCause](context.Cause(ctx)); ok {
 		return "Stopped: " + late.text + "."
 	}
 	return "Stopped."

@@ -95,8 +95,7 @@ func ExitCode(err error) int {
 	if err == nil {
 		return CodeOK
 	}
-	var e *ExitError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*ExitError](err); ok {
 		return e.Code
 	}
 	return CodeError
@@ -201,8 +200,7 @@ func codeOfRefusal(refusal *api.Refusal) int {
 // isConnection reports whether err means that the server was unreachable or unavailable, rather than that it refused
 // the request. This is typical while a server restarts.
 func isConnection(err error) bool {
-	var refusal *api.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](err); ok {
 		return refusal.Kind == api.Unavailable
 	}
 	var (

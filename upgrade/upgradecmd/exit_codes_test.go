@@ -105,7 +105,7 @@ func TestCompletion(t *testing.T) {
 			t.Errorf("%q: %v", args, err)
 		}
 		var got []string
-		for _, line := range strings.Fields(r.out.String()) {
+		for line := range strings.FieldsSeq(r.out.String()) {
 			if strings.HasPrefix(line, ":") {
 				break
 			}

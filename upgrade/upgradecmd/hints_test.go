@@ -120,7 +120,7 @@ func TestHelp(t *testing.T) {
 		if cmd.Short == "" || cmd.Long == "" || cmd.RunE == nil {
 			t.Errorf("%s lacks a text", cmd.Name())
 		}
-		for _, line := range strings.Split(cmd.Long, "\n") {
+		for line := range strings.SplitSeq(cmd.Long, "\n") {
 			if len(line) > 80 {
 				t.Errorf("%s: a line of %d columns: %s", cmd.Name(), len(line), line)
 			}

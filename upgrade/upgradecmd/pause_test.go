@@ -175,7 +175,7 @@ func TestCompleteMembers(t *testing.T) {
 	} {
 		r := run(t, setup{script: "cluster-retry", change: m3Down, args: append([]string{"__complete", "upgrade"}, c.args...)})
 		var got []string
-		for _, line := range strings.Split(strings.TrimSpace(r.out.String()), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSpace(r.out.String()), "\n") {
 			if name, _, _ := strings.Cut(line, "\t"); !strings.HasPrefix(name, ":") {
 				got = append(got, name)
 			}

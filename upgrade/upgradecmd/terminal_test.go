@@ -67,7 +67,7 @@ func TestModes(t *testing.T) {
 // COLUMNS overrides the terminal's width.
 func TestColumns(t *testing.T) {
 	r := run(t, setup{script: "cluster-working", width: 200, env: map[string]string{"COLUMNS": "60"}, args: []string{"upgrade", "status"}})
-	for _, line := range strings.Split(r.screen.Text(), "\n") {
+	for line := range strings.SplitSeq(r.screen.Text(), "\n") {
 		if len(line) > 66 { // a table does not break
 			t.Errorf("%d columns: %s", len(line), line)
 		}

@@ -85,7 +85,7 @@ func TestEndedRunClaimsNoPace(t *testing.T) {
 
 func TestFailedMemberIsNamedOnce(t *testing.T) {
 	for _, s := range []api.Status{thirty.status("finished", 30, 0, true), crowd{n: 15, waves: "1,3"}.status("working", 10, 1, true)} {
-		s.Members[5].Message = ptr("m6 put 4.11.2 back")
+		s.Members[5].Message = new("m6 put 4.11.2 back")
 		shows(t, s, 80, "status", "m6 failed its upgrade", ": put 4.11.2 back.", "!m6 put")
 	}
 }

@@ -65,8 +65,7 @@ func (a *API) token(w http.ResponseWriter, r *http.Request, user string) {
 // Value reads the request body, up to MaxValue bytes. On failure it sends an error response and returns false.
 func Value(w http.ResponseWriter, r *http.Request) (string, bool) {
 	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxValue))
-	var large *http.MaxBytesError
-	if errors.As(err, &large) {
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		Fail(w, r, http.StatusRequestEntityTooLarge, fmt.Sprintf("a value has at most %d bytes", large.Limit))
 		return "", false
 	}

@@ -78,7 +78,7 @@ func (s *store) open(id, dir, members string) error {
 
 // parseMembers parses a list such as "m1=HOST:PORT,m2=HOST:PORT". It also returns the address of the member id.
 func parseMembers(members, id string) (cluster raft.Configuration, bind string) {
-	for _, member := range strings.Split(members, ",") {
+	for member := range strings.SplitSeq(members, ",") {
 		name, addr, _ := strings.Cut(member, "=")
 		server := raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(addr)}
 		cluster.Servers = append(cluster.Servers, server)

@@ -49,7 +49,7 @@ var Tools = map[string]func(t testing.TB, files []File) []byte{
 		var all []ZipFile
 		for _, f := range files {
 			all = append(all, ZipFile{Name: f.Name, Content: f.Content, Deflate: true, MadeBy: 20,
-				Attributes: Ptr(uint32(0x20))})
+				Attributes: new(uint32(0x20))})
 		}
 		return Zip(all, ZipEnd{})
 	},
@@ -57,7 +57,7 @@ var Tools = map[string]func(t testing.TB, files []File) []byte{
 		var all []ZipFile
 		for _, f := range files {
 			all = append(all, ZipFile{Name: strings.ReplaceAll(f.Name, "/", `\`), Content: f.Content, Deflate: true,
-				MadeBy: 20, Attributes: Ptr(uint32(0))})
+				MadeBy: 20, Attributes: new(uint32(0))})
 		}
 		return Zip(all, ZipEnd{})
 	},
@@ -65,7 +65,7 @@ var Tools = map[string]func(t testing.TB, files []File) []byte{
 		var all []ZipFile
 		for _, f := range files {
 			all = append(all, ZipFile{Name: f.Name, Content: f.Content, Deflate: true, MadeBy: 20, Flags: 0x800,
-				Attributes: Ptr(uint32(0))})
+				Attributes: new(uint32(0))})
 		}
 		return Zip(all, ZipEnd{})
 	},
@@ -73,19 +73,19 @@ var Tools = map[string]func(t testing.TB, files []File) []byte{
 		nothing := Deflated("")[:0]
 		nothing = append(nothing, 3, 0)
 		all := []ZipFile{
-			{Name: "META-INF/", Method: Ptr(uint16(8)), Data: nothing, Flags: 0x808, MadeBy: 20,
-				Attributes: Ptr(uint32(0)),
+			{Name: "META-INF/", Method: new(uint16(8)), Data: nothing, Flags: 0x808, MadeBy: 20,
+				Attributes: new(uint32(0)),
 				Extra:      ExtraField(0xcafe, ""), LocalExtra: ExtraField(0xcafe, "")},
 			{Name: "META-INF/MANIFEST.MF", Content: "Manifest-Version: 1.0\r\nCreated-By: 17.0.18 (Debian)\r\n\r\n",
 				Deflate: true,
-				Flags:   0x808, MadeBy: 20, Attributes: Ptr(uint32(0))},
+				Flags:   0x808, MadeBy: 20, Attributes: new(uint32(0))},
 		}
 		for _, dir := range directories(files) {
-			all = append(all, ZipFile{Name: dir, Need: 10, Flags: 0x800, MadeBy: 10, Attributes: Ptr(uint32(0))})
+			all = append(all, ZipFile{Name: dir, Need: 10, Flags: 0x800, MadeBy: 10, Attributes: new(uint32(0))})
 		}
 		for _, f := range files {
 			all = append(all, ZipFile{Name: f.Name, Content: f.Content, Deflate: true, Flags: 0x808, MadeBy: 20,
-				Attributes: Ptr(uint32(0))})
+				Attributes: new(uint32(0))})
 		}
 		return Zip(all, ZipEnd{})
 	},

@@ -55,9 +55,6 @@ type ZipEnd struct {
 	CountOnDisk *uint16
 }
 
-// Ptr returns a pointer to v, for overriding a field of a ZipFile or ZipEnd.
-func Ptr[T any](v T) *T { return &v }
-
 func or[T any](p *T, v T) T {
 	if p != nil {
 		return *p

@@ -24,7 +24,7 @@ func ownGroups(t testing.TB) []string {
 	// The same in all hierarchies, because systemd-nspawn derives one path from the other.
 	name := "machinetest-" + rand.Text()
 	var groups []string
-	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n") {
 		mount := hierarchy(line)
 		if mount == "" {
 			continue

@@ -105,7 +105,7 @@ func (m *Machine) Await(what string, done func() bool) {
 // childOf returns the PID of the only child of a process, or 0 if there is none yet.
 func childOf(pid int) int {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
-	for _, word := range strings.Fields(string(text)) {
+	for word := range strings.FieldsSeq(string(text)) {
 		if child, err := strconv.Atoi(word); err == nil {
 			return child
 		}

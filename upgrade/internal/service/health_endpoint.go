@@ -141,8 +141,7 @@ func (s *Service) healthResponse(unhealthy error) (status int, word string) {
 		return http.StatusOK, "ok"
 	}
 
-	var refusal *upgrade.Refusal
-	if errors.As(unhealthy, &refusal) {
+	if refusal, ok := errors.AsType[*upgrade.Refusal](unhealthy); ok {
 		switch refusal.Reason {
 		case reasons.Outdated:
 			return http.StatusServiceUnavailable, "outdated"

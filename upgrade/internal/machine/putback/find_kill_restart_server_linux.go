@@ -194,7 +194,7 @@ func (p *process) capabilities(field string) (all []uintptr) {
 
 // ids returns the numbers in a field of /proc/PID/status, such as "Uid".
 func (p *process) ids(field string) (all []int) {
-	for _, text := range strings.Fields(p.status(field)) {
+	for text := range strings.FieldsSeq(p.status(field)) {
 		if id, err := strconv.Atoi(text); err == nil {
 			all = append(all, id)
 		}

@@ -404,8 +404,7 @@ func linkRefused(err error) bool {
 
 // ErrnoOf returns the syscall.Errno that err wraps, or err itself if there is none.
 func ErrnoOf(err error) error {
-	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno
 	}
 	return err

@@ -13,8 +13,7 @@ import (
 )
 
 func reasonOf(err error) string {
-	var no *api.Refusal
-	if errors.As(err, &no) {
+	if no, ok := errors.AsType[*api.Refusal](err); ok {
 		return no.Reason
 	}
 	return fmt.Sprint(err)

@@ -39,8 +39,7 @@ func (o *Others) RequireFeed(ctx context.Context, v decide.View) error {
 	err := o.RequireAnswer(ctx, v, needBytes)
 
 	// The usual remedies offer to exclude the member, which a policy cannot do.
-	var refusal *api.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](err); ok {
 		switch refusal.Reason {
 		case reasons.MemberUnhealthy:
 			refusal.Remedy = "bring it back, or remove it from the cluster"

@@ -142,8 +142,7 @@ func (p Client) certificateInUse(ctx context.Context, m cluster.Member) (c Certi
 		conn, err := p.useUpConnection(ctx, m)
 
 		// If p.HTTP rejects the chain, the error contains the certificates.
-		var invalid *tls.CertificateVerificationError
-		if errors.As(err, &invalid) {
+		if invalid, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 			c = mostUrgent(Certificate{}, invalid.UnverifiedCertificates...)
 			c.rejected = invalid.Err
 			return c, false

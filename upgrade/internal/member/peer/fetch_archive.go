@@ -176,8 +176,7 @@ func (p *archiveReader) openFrom(holder cluster.Member) error {
 // reportError publishes why the download is not progressing, through the note callback.
 func (p *archiveReader) reportError(lastErr error) {
 	reason := reasons.HoldersDoNotAnswer
-	var no *api.Refusal
-	if errors.As(lastErr, &no) {
+	if no, ok := errors.AsType[*api.Refusal](lastErr); ok {
 		reason = no.Reason
 	}
 	p.note(reason, "cannot fetch the archive: "+lastErr.Error())
@@ -280,8 +279,7 @@ func (p *archiveReader) discardCorrupt() {
 
 // storeRefusal returns the refusal in err, an error of the local store, or converts err into one.
 func (f Fetcher) storeRefusal(err error) *api.Refusal {
-	var refusal *api.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](err); ok {
 		return refusal
 	}
 	return f.Explain(err)

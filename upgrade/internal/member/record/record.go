@@ -70,8 +70,7 @@ func New(c Config) *Record {
 // Unavailable returns the *api.Refusal in err if there is one. Otherwise it wraps err in a refusal stating that the
 // record is unreachable.
 func Unavailable(err error) error {
-	var no *api.Refusal
-	if errors.As(err, &no) {
+	if no, ok := errors.AsType[*api.Refusal](err); ok {
 		return no
 	}
 	return &api.Refusal{Kind: api.Unavailable, Reason: reasons.RecordUnavailable, Err: err,

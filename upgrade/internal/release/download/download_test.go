@@ -87,8 +87,7 @@ func silent(r *http.Request) io.Reader {
 }
 
 func reason(err error) string {
-	var no *api.Refusal
-	if errors.As(err, &no) {
+	if no, ok := errors.AsType[*api.Refusal](err); ok {
 		return no.Reason
 	}
 	return fmt.Sprint(err)

@@ -42,8 +42,7 @@ func (b *idleTimeoutBody) explain(err error) error {
 	if b.ctx.Err() != nil {
 		return context.Cause(b.ctx)
 	}
-	var request *url.Error
-	if errors.As(err, &request) {
+	if request, ok := errors.AsType[*url.Error](err); ok {
 		err = request.Err
 	}
 	if errors.As(err, new(*tls.CertificateVerificationError)) {

@@ -127,8 +127,7 @@ func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) 
 		}
 
 		// A refusal is final: the file is the wrong one, or cannot be written.
-		var refusal *api.Refusal
-		if errors.As(err, &refusal) {
+		if refusal, ok := errors.AsType[*api.Refusal](err); ok {
 			return refusal
 		}
 
@@ -153,8 +152,7 @@ func (t transfer) awaitRetry(ctx context.Context, err error, stalls int) error {
 	pause := backoff.Delay(stalls, firstPause, maxPause)
 
 	// An error of the source is permanent, unless the source has named a time to retry.
-	var atSource *sourceError
-	if errors.As(err, &atSource) {
+	if atSource, ok := errors.AsType[*sourceError](err); ok {
 		if atSource.missing {
 			return missingError{failed()}
 		}

@@ -215,8 +215,7 @@ func fetchRefusal(reason, what, where string, err error) *api.Refusal {
 	no := &api.Refusal{Kind: api.NotReady, Reason: reason,
 		Message: fmt.Sprintf("%s cannot be fetched from %s: %s", what, where, feed.PlainText(text)),
 		Remedy:  "make sure that it exists and is reachable from this machine; to use a proxy, set HTTPS_PROXY"}
-	var f *sourceError
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*sourceError](err); ok {
 		no.Until = f.retryAt
 		no.Remedy = cmp.Or(f.remedy, no.Remedy)
 	}

@@ -310,8 +310,7 @@ func (f *Follower) verifyDownload(file *os.File, size int64, release *feed.Relea
 	if err == nil {
 		got, err = policy.CheckHead(head)
 	}
-	var invalid *archive.Error
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*archive.Error](err); ok {
 		return situation.RefuseArchive(invalid)
 	}
 	if err != nil {

@@ -100,8 +100,7 @@ func (f *Follower) pollFailed(now time.Time, err error) {
 // asWaiting converts err to a status entry, with the reason and remedy of an *api.Refusal if err has one.
 func asWaiting(err error) *tracking.Waiting {
 	w := &tracking.Waiting{Reason: reasons.Internal, Message: err.Error(), Do: "look at the log of the server", Since: time.Now().UTC()}
-	var no *api.Refusal
-	if errors.As(err, &no) {
+	if no, ok := errors.AsType[*api.Refusal](err); ok {
 		w.Reason = no.Reason
 		w.Member = no.Member
 		w.Message = no.Message

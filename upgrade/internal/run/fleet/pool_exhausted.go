@@ -23,8 +23,7 @@ type poolError interface {
 // checkPoolError triggers a notification if err, an error of the fleet's database, means that the application has
 // exhausted the connection pool. It does not block.
 func (m *Member) checkPoolError(err error) {
-	var exhausted poolError
-	if errors.As(err, &exhausted) {
+	if exhausted, ok := errors.AsType[poolError](err); ok {
 		select {
 		case m.poolErrors <- exhausted:
 		default:

@@ -121,8 +121,7 @@ func (r *Restarter) Objection(ctx context.Context, want *tracking.Restart) *peer
 func (r *Restarter) checkSelfNamingHolders(ctx context.Context, v *decide.View, want *tracking.Restart) error {
 	var file decide.InstalledFile
 	err := r.checkSelf(ctx, situation.RestartsMember(want.Named, v.Self), want, &file)
-	var refusal *api.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](err); ok {
 		refusal.Message += r.describeHolders(ctx, *v, file.Digest, v.Self)
 	}
 	return err

@@ -53,8 +53,7 @@ func refuseUpload(err error) *api.Refusal {
 
 // RefuseArchive converts an error from verifying or storing an archive into a user-facing error. err must not be nil.
 func RefuseArchive(err error) *api.Refusal {
-	var bad *archive.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*archive.Error](err); ok {
 		return situation.RefuseArchive(bad)
 	}
 	return refuseUpload(err)
@@ -74,8 +73,7 @@ func asNoSpace(err error) *api.Refusal {
 // nameConfigField edits err, if it is about an archive size limit, to name the field of upgrade.Config that sets the
 // limit. It returns err.
 func nameConfigField(err error) error {
-	var bad *archive.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*archive.Error](err); ok {
 		switch bad.Limit {
 		case archive.LimitSize:
 			bad.Limit = "Config.MaxArchive"

@@ -155,8 +155,7 @@ func (s *Stager) fetchOrReject(ctx context.Context, run *runstate.Run) *runstate
 
 // rejection returns the report that this member has refused or lost the archive of r, because of the error why.
 func rejection(r *runstate.Run, why error) *runstate.Lack {
-	var bad *archive.Error
-	if errors.As(why, &bad) {
+	if bad, ok := errors.AsType[*archive.Error](why); ok {
 		return &runstate.Lack{Run: r.ID, Reason: bad.Reason, Text: NotAccepted + why.Error(), Refused: true}
 	}
 	return &runstate.Lack{Run: r.ID, Reason: reasons.ArchiveLost, Text: "does not have the release: " + why.Error(),

@@ -106,8 +106,7 @@ func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 // go on, and err is the result of the step.
 func (t *Turn) checkAndDrain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	// The checks of the run may be hours old, and nothing is stopped yet.
-	var refusal *api.Refusal
-	if errors.As(t.c.Checker.restartable(ctx, &v.Run), &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](t.c.Checker.restartable(ctx, &v.Run)); ok {
 		return false, t.fail(ctx, v, refusal.Reason, "was not restarted: "+refusal.Message)
 	}
 	t.editRequest(func(r *restartRequest) { r.checkedAt = time.Now() })

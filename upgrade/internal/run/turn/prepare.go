@@ -42,8 +42,7 @@ func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	// A release from an archive must pass this member's trust policy, but only once in a run.
 	admittedEarlier := t.admittedEarlierInRun(v)
 	if !prep.usesPrevious && !admittedEarlier {
-		var refusal *api.Refusal
-		if errors.As(t.Trust.Admit(&v.Run, prep.release), &refusal) {
+		if refusal, ok := errors.AsType[*api.Refusal](t.Trust.Admit(&v.Run, prep.release)); ok {
 			return t.fail(ctx, v, refusal.Reason, staging.NotAccepted+refusal.Message)
 		}
 	}

@@ -54,12 +54,12 @@ func TestRemedyAfterFailedBefore(t *testing.T) {
 		{
 			check:      "failed-before",
 			wantAdvice: "Next: stage a fixed release, or retry --skip-check failed-before.",
-			wantNamed:  addressOf("failed-before"),
+			wantNamed:  new("failed-before"),
 		},
 		{
 			check:      "dir-space",
 			wantAdvice: "Next: fix the failed check on m2; then retry.",
-			wantNamed:  addressOf("dir-space"),
+			wantNamed:  new("dir-space"),
 		},
 		{
 			check:      "",
@@ -84,8 +84,6 @@ func TestRemedyAfterFailedBefore(t *testing.T) {
 		}
 	}
 }
-
-func addressOf(s string) *string { return &s }
 
 // The final message has the version of a member that has rolled back, even if its report still describes the replaced
 // binary.

@@ -300,8 +300,7 @@ func (v *View) checkEachCanRestart(excluded []string) error {
 		}
 
 		err := checkStop(m)
-		var risk *cluster.QuorumError
-		if errors.As(err, &risk) {
+		if risk, ok := errors.AsType[*cluster.QuorumError](err); ok {
 			return v.refuseOutageAtStart(string(m.ID), risk, err)
 		}
 	}

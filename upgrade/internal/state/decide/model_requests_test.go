@@ -73,8 +73,7 @@ func (m *model) answer(w *world, i int, r request) *answer {
 		}
 	}
 
-	var refusal *api.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](err); ok {
 		a.refusal = *refusal
 	} else if err != nil {
 		panic(err)

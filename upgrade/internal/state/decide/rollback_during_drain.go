@@ -69,8 +69,7 @@ func (v View) LeaveOutHolder(launch Launch) (View, Launch, error) {
 // rollbackNeedsHolder reports whether no member could restart for the rollback launch, now that holder counts as down.
 func (v *View) rollbackNeedsHolder(launch Launch, holder string) bool {
 	// Too few members would be up.
-	var refusal *api.Refusal
-	if errors.As(v.Startable(launch), &refusal) {
+	if refusal, ok := errors.AsType[*api.Refusal](v.Startable(launch)); ok {
 		if refusal.Reason == reasons.QuorumAtRisk || refusal.Reason == reasons.TwoVoters {
 			return true
 		}

@@ -131,8 +131,7 @@ func unlockKey(ctx context.Context, s *Session, name, text string, hasOtherKeys 
 
 // nameUnusableKey amends err, if it is an [archive.Error], to say that name contains no usable key.
 func nameUnusableKey(err error, name string) {
-	var bad *archive.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*archive.Error](err); ok {
 		bad.Name = name
 		bad.Detail = "contains no usable key: " + bad.Detail
 	}

@@ -232,8 +232,7 @@ func (t *probe) runProbe(ctx context.Context, name, executable string) error {
 
 // cannotRunHere reports whether a probe has failed because the binary could not be started, or lacks a shared library.
 func cannotRunHere(err error) bool {
-	var unstarted *fs.PathError
-	if errors.As(err, &unstarted) {
+	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return true
 	}
 	var exited *exec.ExitError

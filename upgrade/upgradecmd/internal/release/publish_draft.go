@@ -75,8 +75,7 @@ func isPacked(name string) bool {
 	}
 
 	_, err = archive.ReadHead(file, info.Size())
-	var refusal *archive.Error
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*archive.Error](err); ok {
 		return refusal.Reason != archive.NotAnArchive && refusal.Reason != archive.NoSums
 	}
 	return err == nil
@@ -116,8 +115,7 @@ func verifyAndExaminePacked(ctx context.Context, file *Archive, d *publish.Draft
 		return examine(d, r, unpackedFiles(ctx, verified, servers), servers)
 	})
 
-	var rejected *archive.Error
-	if errors.As(err, &rejected) {
+	if _, ok := errors.AsType[*archive.Error](err); ok {
 		r.Warnings = append(r.Warnings, "servers may reject the archive, and its keys were not compared: "+err.Error())
 		return nil
 	}

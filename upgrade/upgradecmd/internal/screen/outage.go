@@ -95,8 +95,7 @@ func missedLinesSuffix(o Outage) string {
 
 // causeText formats a connection error with the host, but without the request's method and path.
 func causeText(err error) string {
-	var call *url.Error
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*url.Error](err); ok {
 		if to, bad := url.Parse(call.URL); bad == nil {
 			return term.Clean(to.Host + ": " + call.Err.Error())
 		}
