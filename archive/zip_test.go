@@ -167,7 +167,7 @@ func zipCases() []archiveCase {
 		{"47 bytes behind deflate", prog(archivertest.ZipFile{Method: new(uint16(8)), Data: append(archivertest.Deflated(server), "hidden"...)}), archive.Corrupt},
 		{"48 offset beyond end", prog(archivertest.ZipFile{Offset: new(uint32(1 << 20))}), archive.Malformed},
 		{"49 offset into data", prog(archivertest.ZipFile{Offset: new(uint32(3))}), archive.Malformed},
-		{"50 zip64 marks", prog(archivertest.ZipFile{Offset: new(uint32(0xffffffff))}), archive.Truncated},
+		{"50 zip64 marks", prog(archivertest.ZipFile{Offset: new(uint32(0xffffffff))}), archive.Malformed},
 		{"51 packed past end", prog(archivertest.ZipFile{Deflate: true, Packed: new(uint32(1 << 20))}), archive.Overlap},
 		{"52 zip64 extra", prog(archivertest.ZipFile{Extra: archivertest.ExtraField(1, "abc")}), ""},
 		{"53 zip64 size", prog(archivertest.ZipFile{Size: new(uint32(0xffffffff)), Extra: archivertest.ExtraField(1, "\x00\x00\x00\x00\x00\x00\x00\x40")}), archive.TooLarge},

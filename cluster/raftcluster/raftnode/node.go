@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 )
@@ -165,11 +166,11 @@ func (n *Node) openStore(ctx context.Context) error {
 	options := *bbolt.DefaultOptions
 	options.Timeout = wait
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &options})
-	if errors.Is(err, bbolt.ErrTimeout) {
+	if errors.Is(err, bolterrors.ErrTimeout) {
 		return fmt.Errorf("%s has been locked by another process for %v: "+
 			"the previous process is still running, stop it first: %w", path, wait, os.ErrDeadlineExceeded)
 	}
-	if errors.Is(err, bbolt.ErrInvalid) || errors.Is(err, bbolt.ErrChecksum) || errors.Is(err, bbolt.ErrVersionMismatch) {
+	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) || errors.Is(err, bolterrors.ErrVersionMismatch) {
 		return n.damaged(fmt.Errorf("%s: %w", path, err))
 	}
 	if err != nil {
