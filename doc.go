@@ -69,7 +69,8 @@
 //	analysis/successor            the trial of this member as the first leader with the new binary
 //	analysis/integrity            judging this member's replica: errors of Apply, checksums, snapshots, damage
 //	analysis/progress             confirming that members still apply the log
-//	analysis/bake                 observing an accepted binary, and requesting its rollback
+//	analysis/bake                 observing an accepted binary
+//	analysis/response             the loop that acts on findings: stepping aside, rolling back
 //
 //	member/record                 reading, writing and polling the record; history; logging the transcript
 //	member/peer                   requests to other members: health, checks, versions, certificates, wake-ups, downloads
@@ -93,7 +94,8 @@
 //	machine/sysinfo               operating system information on disks, mounts and processes
 //
 //	state/decide                  order, gates, waves, timeouts, cancellation, rollback target, drift, polling, features
-//	state/observation             whether an accepted binary is still observed, and what may follow from a failure
+//	state/observation             whether an accepted binary is still observed, and in which phase
+//	state/consequence             what follows from each finding, in each phase
 //	state/reversal                whether a binary may be rolled back, on each occasion
 //	state/finding                 the keys by which an operator accepts single findings
 //	state/situation               what a status means, and what to do next

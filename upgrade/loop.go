@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
@@ -115,11 +116,14 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 	go o.health.MeasureStart(ctx, o.started.At)
 	go o.events.Run(ctx)
 
-	awaitCanary := runInBackground(ctx, o.canary.Run)
-	awaitIntegrity := runInBackground(ctx, o.integrity.Run)
-	awaitSuccessor := runInBackground(ctx, o.successor.Run)
-	awaitBake := runInBackground(ctx, o.bake.Run)
-	awaitFeed := runInBackground(ctx, o.feed.Run)
+	var awaits []func()
+	for _, run := range []func(context.Context){o.canary.Run, o.integrity.Run, o.successor.Run, o.bake.Run, o.feed.Run} {
+		awaits = append(awaits, runInBackground(ctx, run))
+	}
+	for _, monitor := range []response.Monitor{o.canary, o.integrity, o.successor, o.bake} {
+		respond := func(ctx context.Context) { o.responder.Run(ctx, monitor) }
+		awaits = append(awaits, runInBackground(ctx, respond))
+	}
 
 	go o.old.Report(ctx, o.self, o.asOld, o.record, o.notices)
 	go o.notices.WatchDamage(ctx, func() []api.Alarm { return o.Snapshot().Alarms })
@@ -129,11 +133,9 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 	})
 
 	return func() {
-		awaitFeed()
-		awaitBake()
-		awaitSuccessor()
-		awaitIntegrity()
-		awaitCanary()
+		for _, await := range awaits {
+			await()
+		}
 	}
 }
 

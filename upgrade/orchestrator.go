@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/integrity"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/progress"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/successor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
@@ -53,6 +54,7 @@ type Orchestrator struct {
 	output    crashlog.Last
 	asOld     *oldproc.Self
 	old       *oldproc.Others
+	responder *response.Responder
 	canary    *canary.Analyzer
 	integrity *integrity.Monitor
 	progress  *progress.Checker

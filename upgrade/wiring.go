@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/integrity"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/nextupgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/progress"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/successor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -162,6 +163,17 @@ func (o *Orchestrator) buildFiles(machine precheck.Machine, store tracking.Store
 // buildAnalysis creates the components that judge a binary by its traffic, its replica and its replication progress.
 func (o *Orchestrator) buildAnalysis(store tracking.Store) {
 	c := &o.c
+	o.responder = response.New(response.Config{
+		Self:     o.self,
+		Started:  o.started,
+		Sockets:  c.Restart.Control,
+		Observe:  o.observe,
+		Rollback: o.Rollback,
+		Record:   o.record,
+		Peers:    o.peers,
+		Log:      c.Logger,
+	})
+
 	o.canary = canary.New(c.withMeasurements(canary.Config{
 		Self:    o.self,
 		Started: o.started,
@@ -320,10 +332,8 @@ func (o *Orchestrator) buildBake() {
 		Self:          o.self,
 		Started:       o.started,
 		LastRun:       o.lastRun,
-		Observe:       o.observe,
 		WhyNoRollback: o.checker.WhyNoRollback,
 		Unreadable:    o.checker.Unreadable,
-		Rollback:      o.Rollback,
 		Disabled:      o.c.StartLimit < 0,
 		Vouches:       o.checker.Vouches,
 		Unserved:      o.canary.Unserved,

@@ -7,7 +7,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 )
 
 // An unreadyStreak is an unbroken period in which the binary is not ready.
@@ -17,21 +19,31 @@ type unreadyStreak struct {
 	blamable time.Duration // the part since the record was last unreadable
 }
 
-// A tickState is what runObservation keeps from one tick to the next.
+// A tickState is what the Monitor keeps from one tick of an observation to the next.
 type tickState struct {
+	run        string // journal.Bake.Run
+	lastTick   time.Time
+	clockSteps time.Duration // see adjustForClockStep
+
 	interval     time.Duration // between two ticks
 	unreadyLimit time.Duration // a streak of this length is a fault
 	streak       unreadyStreak
 	recent       unreadyWindow
 
-	faulty   bool // the last tick has found a fault
-	flapping bool // the last tick has found intermittent readiness
-	ticks    int  // since faulty or flapping last changed
+	finding consequence.Finding // of the last tick
+	ticks   int                 // since finding last changed
 }
 
-// newTickState returns the state at the beginning of the observation bake.
-func newTickState(bake journal.Bake) *tickState {
-	state := &tickState{interval: time.Second, unreadyLimit: limits.MaxUnready}
+// beginTicks returns the state at the beginning of the observation bake.
+func (m *Monitor) beginTicks(bake journal.Bake) *tickState {
+	m.resetSpent()
+	state := &tickState{
+		run:          bake.Run,
+		lastTick:     time.Now(),
+		clockSteps:   m.c.Started.Clock.Stepped(),
+		interval:     time.Second,
+		unreadyLimit: limits.MaxUnready,
+	}
 	if !bake.IsWatch() { // a short bake time needs shorter periods
 		state.interval = min(max(bake.Time/20, 50*time.Millisecond), maxTick)
 		state.unreadyLimit = min(bake.Time/limits.UnreadyDivisor, limits.MaxUnready)
@@ -40,43 +52,33 @@ func newTickState(bake journal.Bake) *tickState {
 	return state
 }
 
-// runObservation monitors the binary until its observation, whose initial state is first, is over.
-func (m *Monitor) runObservation(ctx context.Context, first journal.Bake) {
+// tick checks the observed binary once. It clears m.ticks when the observation is over.
+func (m *Monitor) tick(ctx context.Context) response.Finding {
 	started := m.c.Started
-	m.resetSpent()
-	state := newTickState(first)
-	lastTick := time.Now()
-	clockSteps := started.Clock.Stepped()
+	state := m.ticks
+	state.clockSteps = m.adjustForClockStep(state.clockSteps)
+	started.OutliveStopSignal()
 
-	for ctx.Err() == nil {
-		clockSteps = m.adjustForClockStep(clockSteps)
-		started.OutliveStopSignal()
+	current := started.Journal.Now()
+	elapsed := min(time.Since(state.lastTick), 3*maxTick) // the process may have been frozen
+	state.lastTick = time.Now()
 
-		current := started.Journal.Now()
-		elapsed := min(time.Since(lastTick), 3*maxTick) // the process may have been frozen
-		lastTick = time.Now()
-
-		bake := current.Bake
-		if !bake.Active() || bake.Run != first.Run {
-			return
-		}
-
-		switch {
-		case !current.Idle():
-			// This member has begun a turn of another run, so the observation stands still.
-		case m.isObsolete(bake):
-			m.edit(bake, func(b *journal.Bake) { *b = journal.Bake{} })
-		case bake.Restarted != "":
-			m.awaitSettings(ctx, bake)
-		case bake.IsWatch():
-			m.tickWatch(ctx, bake, state, elapsed)
-		default:
-			m.tickBakeTime(ctx, bake, state, elapsed)
-		}
-
-		wait.For(ctx, state.interval)
-		state.ticks++
+	bake := current.Bake
+	switch {
+	case !bake.Active() || bake.Run != state.run:
+		m.ticks = nil
+	case !current.Idle():
+		// This member has begun a turn of another run, so the observation stands still.
+	case m.isObsolete(bake):
+		m.edit(bake, func(b *journal.Bake) { *b = journal.Bake{} })
+	case bake.Restarted != "":
+		m.awaitSettings(ctx, bake)
+	case bake.IsWatch():
+		return m.tickWatch(ctx, bake, state, elapsed)
+	default:
+		return m.tickBakeTime(ctx, bake, state, elapsed)
 	}
+	return response.Finding{}
 }
 
 // isObsolete reports whether the binary of bake was replaced manually, or was committed while this machine was
@@ -89,11 +91,12 @@ func (m *Monitor) isObsolete(bake journal.Bake) bool {
 }
 
 // tickWatch is one tick of the observation outside a bake time. elapsed is the time since the last tick.
-func (m *Monitor) tickWatch(ctx context.Context, bake journal.Bake, state *tickState, elapsed time.Duration) {
+func (m *Monitor) tickWatch(
+	ctx context.Context, bake journal.Bake, state *tickState, elapsed time.Duration,
+) response.Finding {
 	state.interval = time.Second // a bake time may have preceded the watch
 	m.countDown(bake, elapsed)
 	m.noteHealth(bake, m.hasStayedHealthy())
-	m.rollBackInRun(ctx, bake)
 
 	// An alarm from the bake time lasts until the binary has been ready for a whole window, and no longer crashes.
 	if bake.Alarm != "" {
@@ -108,11 +111,13 @@ func (m *Monitor) tickWatch(ctx context.Context, bake journal.Bake, state *tickS
 	if !observation.Observed {
 		m.finish(bake)
 	}
+	return m.findingInWatch(bake)
 }
 
-// tickBakeTime is one tick of a bake time. It checks readiness and crashes, and on a failure raises the alarm and
-// requests a rollback. elapsed is the time since the last tick.
-func (m *Monitor) tickBakeTime(ctx context.Context, bake journal.Bake, state *tickState, elapsed time.Duration) {
+// tickBakeTime is one tick of a bake time. It checks readiness and crashes. elapsed is the time since the last tick.
+func (m *Monitor) tickBakeTime(
+	ctx context.Context, bake journal.Bake, state *tickState, elapsed time.Duration,
+) response.Finding {
 	runsRelease := bake.Failed == "" // otherwise this member has rolled back
 	m.countDown(bake, elapsed)
 	if runsRelease {
@@ -123,11 +128,26 @@ func (m *Monitor) tickBakeTime(ctx context.Context, bake journal.Bake, state *ti
 	if runsRelease {
 		m.recordUnready(state.streak, state.unreadyLimit)
 	}
-	if state.handlingDue(found) {
-		m.handleSymptoms(ctx, found)
-	}
-	m.notify(ctx)
 
+	var finding response.Finding
+	if state.handlingDue(found) {
+		finding = m.findingInBakeTime(ctx, found)
+	}
+
+	// The alarm has to be up to date before it is sent, and before the bake time ends.
+	updateAlarm := finding.Then
+	finding.Then = func(ctx context.Context, outcome response.Outcome) {
+		if updateAlarm != nil {
+			updateAlarm(ctx, outcome)
+		}
+		m.notify(ctx)
+		m.finishBakeTimeIfOver(state)
+	}
+	return finding
+}
+
+// finishBakeTimeIfOver ends a bake time that has no time left.
+func (m *Monitor) finishBakeTimeIfOver(state *tickState) {
 	awaitsRecovery := state.awaitsRecovery()
 	latest := m.bake()
 	if m.upToDate(latest).Left <= 0 && !awaitsRecovery {
@@ -149,15 +169,14 @@ func (m *Monitor) findSymptoms(
 
 	streak := state.streak
 	limit := state.unreadyLimit
-	found := symptoms{
-		fault:  m.fault(bake, streak, limit),
-		outage: streak.total >= limit && streak.blamable < limit,
-	}
+	found := m.fault(bake, streak, limit)
+	found.outage = streak.total >= limit && streak.blamable < limit
 
 	// The margin of a tick lets an unbroken streak become a fault first.
 	recentlyUnready := state.recent.add(streak.cause, elapsed)
-	if recentlyUnready > limit+state.interval {
-		found.flapping = fmt.Sprintf("%s was not ready on %s for more than half of the last %v: %v",
+	if found.finding == consequence.None && recentlyUnready > limit+state.interval {
+		found.finding = consequence.Flapping
+		found.text = fmt.Sprintf("%s was not ready on %s for more than half of the last %v: %v",
 			bake.Version, m.c.Self, state.recent.window, state.recent.cause)
 	}
 	return found
@@ -166,15 +185,13 @@ func (m *Monitor) findSymptoms(
 // handlingDue notes what this tick has found, and reports whether to handle it now. That is costly, so it happens when
 // the symptoms change, and otherwise every slowTicks ticks.
 func (s *tickState) handlingDue(found symptoms) bool {
-	faulty := found.fault != ""
-	flapping := found.flapping != ""
-	if faulty != s.faulty || flapping != s.flapping {
-		s.faulty = faulty
-		s.flapping = flapping
+	if found.finding != s.finding {
+		s.finding = found.finding
 		s.ticks = 0
 	}
 
 	// A new fault is handled at every tick, because just after a start, the record or the members may not respond yet.
+	faulty := found.finding != consequence.None && found.finding != consequence.Flapping
 	newFault := faulty && s.ticks < slowTicks
 	return newFault || s.ticks%slowTicks == 0
 }
@@ -215,15 +232,21 @@ func (s *unreadyStreak) addFailure(cause error, elapsed time.Duration) {
 	s.blamable += elapsed
 }
 
-// fault returns why the release has failed its bake time on this member, or "" if it has not.
-func (m *Monitor) fault(bake journal.Bake, streak unreadyStreak, unreadyLimit time.Duration) string {
+// fault returns how the release has failed its bake time on this member. The result is zero if it has not.
+func (m *Monitor) fault(bake journal.Bake, streak unreadyStreak, unreadyLimit time.Duration) symptoms {
 	switch {
-	case bake.Failed != "":
-		return m.describeLocalRollback(bake)
+	case bake.Failed != "": // this member has rolled back, and the others must follow
+		return symptoms{finding: consequence.KeepsCrashing, text: m.describeLocalRollback(bake)}
 	case bake.Crashing && bake.CrashFailure().Why != "":
-		return fmt.Sprintf("%s %s on %s", bake.Version, bake.CrashFailure().Why, m.c.Self)
+		text := fmt.Sprintf("%s %s on %s", bake.Version, bake.CrashFailure().Why, m.c.Self)
+		return symptoms{finding: consequence.KeepsCrashing, text: text}
 	case streak.total >= unreadyLimit:
-		return fmt.Sprintf("%s has not been ready on %s for %v: %v", bake.Version, m.c.Self, unreadyLimit, streak.cause)
+		text := fmt.Sprintf("%s has not been ready on %s for %v: %v", bake.Version, m.c.Self, unreadyLimit, streak.cause)
+		return symptoms{finding: consequence.StaysUnready, text: text}
 	}
-	return m.totalFailure(bake)
+
+	if text := m.totalFailure(bake); text != "" {
+		return symptoms{finding: consequence.Unserved, text: text}
+	}
+	return symptoms{}
 }

@@ -9,7 +9,7 @@ import (
 // A Plan holds the facts about a planned upgrade that affect its bake time.
 type Plan struct {
 	Length     time.Duration // the bake time
-	Vouched    bool          // as in observation.Facts
+	Vouched    bool          // as in consequence.Case
 	Unchecked  bool          // the server has a database without a hook
 	To         string        // the new version
 	NoRollback bool          // StartLimit disables automatic rollback

@@ -1,6 +1,6 @@
 // Package bake observes a binary after its acceptance, and has it rolled back if it keeps crashing or, in a bake time,
 // stays unhealthy. A trial must be short, since members take their turns one after another. The observation runs on all
-// members at once. Package observation decides how long it lasts, and what may follow from a failure.
+// members at once. Package observation decides how long it lasts, and package consequence what follows from a failure.
 //
 // # Responsibilities
 //
@@ -14,8 +14,8 @@
 //   - Each run gets at most one rollback, which appears in the record and the history. It uses only the options of that
 //     run.
 //
-// check_readiness_loop.go has the loop that checks for failures, countdown.go the remaining time and its end, and
-// roll_back_failed_release.go the decision to roll back.
+// check_readiness_loop.go has the checks for failures, countdown.go the remaining time and its end, and
+// bake_time_findings.go the findings for package response, and their alarm.
 //
 // # The watch
 //
@@ -25,8 +25,7 @@
 // the other members follow. readable_poll.go polls the Readable hook from the start of a trial.
 //
 // crash_alarm.go reports a panic or a second crash as a degraded verdict, from which the leader raises the alarm.
-// unjudged_release_fails.go requests the rollback of a binary that was accepted unjudged and fails totally, until the
-// run or bake time ends.
+// unjudged_release_fails.go finds a binary that was accepted unjudged and fails totally.
 //
 // # Alarms without a rollback
 //

@@ -11,13 +11,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 const (
@@ -31,14 +31,12 @@ type Config struct {
 	Started *guard.Started
 
 	LastRun func() runstate.Run // returns the run that the control loop last saw
-	Observe func(context.Context) (decide.View, error)
 	// These are methods of turn.Checker.
 	WhyNoRollback, Unreadable func(context.Context) (why string, known bool)
 	Vouches                   func() bool
 
 	Unserved   func() string // canary.Analyzer.Unserved
 	MinHealthy time.Duration
-	Rollback   func(context.Context, api.RollbackOptions) (string, error)
 	Disabled   bool // the application has turned automatic rollback off
 
 	Cluster cluster.Membership
@@ -52,22 +50,26 @@ type Config struct {
 // A Monitor observes the running binary after its acceptance. It is safe for concurrent use.
 type Monitor struct {
 	c          Config
-	wakeup     chan struct{} // wakes Run
+	wakeup     chan struct{} // wakes Check
 	dataWakeup chan struct{} // wakes pollReadable
+	setbacks   chan struct{} // wakes Run
 
-	loggedOutcome string    // the last one that rollBackInRun has logged
-	readySince    time.Time // see awaitSettings
+	// Only Check and its findings use these.
+	ticks         *tickState // nil outside an observation
+	loggedOutcome string     // the last one that findingInWatch has logged
+	readySince    time.Time  // see awaitSettings
 
 	mu    sync.Mutex
 	spent time.Duration // elapsed time not yet subtracted from the journal's Bake.Left
 }
 
-// New returns a Monitor that does nothing until Run.
+// New returns a Monitor that does nothing until Run and Check are called.
 func New(c Config) *Monitor {
 	return &Monitor{
 		c:          c,
 		wakeup:     make(chan struct{}, 1),
 		dataWakeup: make(chan struct{}, 1),
+		setbacks:   make(chan struct{}, 1),
 	}
 }
 
@@ -75,6 +77,7 @@ func New(c Config) *Monitor {
 func (m *Monitor) Wake() {
 	wait.Signal(m.wakeup)
 	wait.Signal(m.dataWakeup)
+	wait.Signal(m.setbacks)
 }
 
 // bake returns the current state of the bake time from the journal.
@@ -134,8 +137,8 @@ func (m *Monitor) edit(bake journal.Bake, change func(*journal.Bake)) {
 	}
 }
 
-// Run monitors each bake time of this process until ctx is done. After a rollback, it also checks whether the restored
-// binary fails too.
+// Run does the work beside Check, until ctx is done. It keeps the journal's facts about the data up to date, and after
+// a rollback checks whether the restored binary fails too.
 func (m *Monitor) Run(ctx context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -150,6 +153,31 @@ func (m *Monitor) Run(ctx context.Context) {
 			background.Go(func() { m.excuseIfSameFailure(ctx) })
 		}
 
+		select {
+		case <-m.setbacks:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Check implements response.Monitor, for the readiness and the crashes of an accepted binary.
+func (m *Monitor) Check(ctx context.Context) response.Finding {
+	if m.ticks == nil {
+		m.ticks = m.beginTicks(m.awaitObservation(ctx))
+	} else {
+		wait.For(ctx, m.ticks.interval)
+		m.ticks.ticks++
+	}
+
+	if ctx.Err() != nil {
+		return response.Finding{}
+	}
+	return m.tick(ctx)
+}
+
+// awaitObservation waits until this process is observed or ctx is done, and returns that observation.
+func (m *Monitor) awaitObservation(ctx context.Context) journal.Bake {
+	for {
 		// A member undoes a rollback run if the restored binary keeps crashing. That ends the observation, which
 		// usually sends the alarms, so this loop has to send that one.
 		if m.bake().Restored {
@@ -157,13 +185,13 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 
 		if bake := m.bake(); bake.Active() && m.c.Started.IsServer() {
-			m.runObservation(ctx, bake)
-			continue
+			return bake
 		}
 
 		select {
 		case <-m.wakeup:
 		case <-ctx.Done():
+			return journal.Bake{}
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 			m.recordReadableInTrial(ctx)
 			wait.For(ctx, readableInterval)
 		case started.Observed() && state.Idle() && m.outsideBakeTime(state.Bake):
-			// The binary is accepted and still observed. In the bake time itself, handleSymptoms asks instead.
+			// The binary is accepted and still observed. In the bake time itself, refreshObstacle asks instead.
 			m.recordReadableInWatch(ctx, state.Bake)
 			wait.For(ctx, readableInterval)
 		default:
@@ -43,7 +43,7 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 }
 
 // outsideBakeTime reports whether the observation has no bake time, or its run continues. In the bake time itself,
-// handleSymptoms asks the hook.
+// refreshObstacle asks the hook.
 func (m *Monitor) outsideBakeTime(bake journal.Bake) bool {
 	return bake.IsWatch() || decide.Continues(m.c.LastRun(), bake.Run)
 }

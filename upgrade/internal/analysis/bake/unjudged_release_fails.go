@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -12,7 +14,7 @@ import (
 // "" if it does not, or if that is no reason for a rollback.
 func (m *Monitor) totalFailure(bake journal.Bake) string {
 	why := m.c.Unserved()
-	if why == "" || bake.Observation().Late {
+	if why == "" {
 		return ""
 	}
 
@@ -27,30 +29,39 @@ func (m *Monitor) totalFailure(bake journal.Bake) string {
 	return fmt.Sprintf("%s %s on %s", bake.Version, why, m.c.Self)
 }
 
-// rollBackInRun requests a rollback for a total failure during a run without a bake time. Unlike a local rollback, that
-// passes the gates, so the cluster keeps its quorum.
-func (m *Monitor) rollBackInRun(ctx context.Context, bake journal.Bake) {
+// findingInWatch returns the total failure of a binary that is observed without a bake time, if it has one. Canary
+// analysis has raised the alarm for it.
+func (m *Monitor) findingInWatch(bake journal.Bake) response.Finding {
 	fault := m.totalFailure(bake)
-	prevented := bake.NoRollback != "" || bake.Barred != ""
-	if fault == "" || prevented {
-		return
+	if fault == "" {
+		return response.Finding{}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, handleTimeout)
-	defer cancel()
-	outcome := m.rollBack(ctx, bake, fault)
-
-	// The request is repeated at every tick, so only a change is logged.
-	if outcome != m.loggedOutcome {
-		m.loggedOutcome = outcome
-		m.c.Log.Warn("this binary fails its first requests", "which", fault, "outcome", outcome)
+	finding := response.Finding{
+		Case: consequence.Case{
+			Finding:    consequence.Unserved,
+			Phase:      bake.Observation().Phase,
+			Reversible: bake.NoRollback == "" && bake.Barred == "",
+		},
+		Release: releaseOf(bake, fault),
 	}
+	finding.Then = func(_ context.Context, outcome response.Outcome) {
+		m.blameIfUnserved(bake, outcome)
+
+		// The request is repeated at every tick, so only a change is logged.
+		if outcome.Text != m.loggedOutcome {
+			m.loggedOutcome = outcome.Text
+			m.c.Log.Warn("this binary fails its first requests", "which", fault, "outcome", outcome.Text)
+		}
+	}
+	return finding
 }
 
-// blameIfUnserved lists the binary of bake as failed in the journal, if it fails on routes that it has never served.
-func (m *Monitor) blameIfUnserved(bake journal.Bake) {
+// blameIfUnserved lists the binary of bake as failed in the journal, if its rollback was requested, and it fails on
+// routes that it has never served.
+func (m *Monitor) blameIfUnserved(bake journal.Bake, outcome response.Outcome) {
 	why := m.c.Unserved()
-	if why == "" {
+	if why == "" || !outcome.Requested {
 		return
 	}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
@@ -47,7 +48,11 @@ type Analyzer struct {
 	c           Config
 	hadRequests chan struct{} // wakes pollLeadership
 	observed    chan struct{} // ends sleepWhileIdle
-	usage       usageSampler  // only Run uses it
+
+	// Only Check uses these.
+	usage     usageSampler
+	sample    traffic.Sample // the latest one
+	sampledAt time.Time      // the end of its second
 
 	mu      sync.Mutex
 	facts   Facts
@@ -98,32 +103,39 @@ func New(c Config) *Analyzer {
 // off reports whether the analysis is disabled, because neither traffic nor resource use is measured.
 func (a *Analyzer) off() bool { return a.c.Meter == nil && a.c.Usage == nil }
 
-// Run samples and analyzes the traffic once a second, until ctx is done.
+// Run follows the member's role in its cluster, until ctx is done.
 func (a *Analyzer) Run(ctx context.Context) {
+	if !a.off() && a.c.Cluster != nil {
+		a.pollLeadership(ctx)
+	}
+}
+
+// Check implements response.Monitor. It samples and analyzes the next second of traffic.
+func (a *Analyzer) Check(ctx context.Context) response.Finding {
 	if a.off() {
-		return
-	}
-	if a.c.Cluster != nil {
-		go a.pollLeadership(ctx)
+		<-ctx.Done()
+		return response.Finding{}
 	}
 
-	last := time.Now() // the end of the last second that was analyzed
-	for {
-		if err := wait.For(ctx, time.Second-time.Since(last)); err != nil {
-			return
-		}
-		last = last.Add(time.Since(last).Truncate(time.Second)) // like a ticker, drop the seconds of a freeze
-
-		sample := a.c.Meter.Take()
-		a.addSecond(sample)
-
+	if a.sampledAt.IsZero() {
+		a.sampledAt = time.Now()
+	} else {
 		// An idle server sleeps for some seconds here. They have no traffic, so the empty sample stands for each.
-		skipped := a.sleepWhileIdle(ctx, sample, last)
-		for range skipped {
-			last = last.Add(time.Second)
-			a.addSecond(sample)
+		for range a.sleepWhileIdle(ctx, a.sample, a.sampledAt) {
+			a.sampledAt = a.sampledAt.Add(time.Second)
+			a.addSecond(a.sample)
 		}
 	}
+
+	if err := wait.For(ctx, time.Second-time.Since(a.sampledAt)); err != nil {
+		return response.Finding{}
+	}
+	elapsed := time.Since(a.sampledAt).Truncate(time.Second) // like a ticker, drop the seconds of a freeze
+	a.sampledAt = a.sampledAt.Add(elapsed)
+
+	a.sample = a.c.Meter.Take()
+	a.addSecond(a.sample)
+	return a.Failure()
 }
 
 // sleepWhileIdle saves wake-ups on a server without traffic and without a binary to judge. s is the latest sample, and

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
@@ -62,7 +63,7 @@ func sampleFor61Seconds(t *testing.T, run tracking.Status, clients func(*traffic
 		ctx, cancel := context.WithTimeout(t.Context(), 61500*time.Millisecond)
 		defer cancel()
 		go clients(meter)
-		analyzer.Run(ctx)
+		response.New(response.Config{}).Run(ctx, analyzer)
 	})
 	return all, len(slices.Compact(times))
 }

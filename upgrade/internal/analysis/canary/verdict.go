@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/finding"
 )
@@ -193,31 +194,25 @@ func (a *Analyzer) failedRequests() int {
 	}
 
 	c := a.current
-	if a.facts.Standalone && !c.rollback {
-		return a.failedRequestsOfStandalone()
+	if !c.rollback && a.alarms(a.kindOfFailures()) {
+		return int(c.all.Failed)
 	}
 
-	// Only the routes of the baseline count, since a member's role decides which other routes it serves.
+	// Otherwise only the routes of the baseline count.
 	if c.judged.Failed < limits.MinFailures {
 		return 0
 	}
 	return int(c.judged.Failed)
 }
 
-// failedRequestsOfStandalone returns the number of failed requests on all routes of a standalone server, or 0 if they
-// are too few for an alarm. A single failure suffices during the trial, or to keep an alarm that is already raised.
-func (a *Analyzer) failedRequestsOfStandalone() int {
+// kindOfFailures classifies the failed requests, on any route, of a binary that has served none. The caller holds a.mu.
+func (a *Analyzer) kindOfFailures() consequence.Finding {
 	c := a.current
-	failed := c.all.Failed
-	needed := int64(limits.MinFailures)
-	if a.c.Started.OnTrial() || c.verdict() == tracking.VerdictDegraded {
-		needed = 1
+	alarmStands := c.verdict() == tracking.VerdictDegraded
+	if c.all.Failed >= limits.MinFailures || alarmStands {
+		return consequence.FailsHere
 	}
-
-	if failed < needed {
-		return 0
-	}
-	return int(failed)
+	return consequence.FirstFailure
 }
 
 // failuresMayRaiseAlarm reports whether the running binary is in a state in which a few failed requests can raise the
@@ -250,13 +245,8 @@ func (c *comparison) mayWarmUp() bool {
 // process was started during the outage, and so left no route to compare.
 func (a *Analyzer) outageContinues() bool {
 	c := a.current
-	if !c.rollback {
+	if !c.rollback || !a.alarms(consequence.FailsHere) {
 		return false
-	}
-
-	inCluster := !a.facts.Standalone && a.c.Cluster != nil
-	if inCluster {
-		return false // the member's role may be the reason for the failures
 	}
 
 	wasDown := c.hadErrors && !c.hasTraffic

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -157,19 +158,24 @@ func (m *Monitor) diverged(run *runstate.Run) bool {
 	return m.mixed == run.Chain() || m.working
 }
 
-// Run checks the replica once a second, until ctx is done.
+// Run verifies that this binary has recovered from any damage that an earlier one has left.
 func (m *Monitor) Run(ctx context.Context) {
+	if m.observer != nil {
+		m.verifyRecovery(ctx)
+	}
+}
+
+// Check implements response.Monitor. It checks the replica once a second.
+func (m *Monitor) Check(ctx context.Context) response.Finding {
 	if m.observer == nil {
-		return
+		<-ctx.Done()
+	}
+	if wait.For(ctx, time.Second) != nil {
+		return response.Finding{}
 	}
 
-	var background sync.WaitGroup
-	defer background.Wait()
-	background.Go(func() { m.verifyRecovery(ctx) })
-
-	for wait.For(ctx, time.Second) == nil {
-		m.tick(ctx)
-	}
+	m.tick(ctx)
+	return m.c.Canary.Failure()
 }
 
 // catchUp returns once this member has applied the log, or ctx is done.

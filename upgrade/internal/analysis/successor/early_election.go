@@ -6,8 +6,10 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -41,32 +43,29 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 	}
 }
 
-// guardOwnTrial polls during the ordinary trial that follows a restart with a new binary: if this member is elected
-// meanwhile and hangs, it steps down. Once the binary is accepted, guardOwnTrial starts the leader's trial and returns.
-func (m *Monitor) guardOwnTrial(ctx context.Context) {
+// checkInOwnTrial is Check during the ordinary trial that follows a restart with a new binary. It finds a member that is
+// elected meanwhile, and hangs. Once the binary is accepted, it starts the leader's trial.
+func (m *Monitor) checkInOwnTrial(ctx context.Context) response.Finding {
 	started := m.c.Started
-	if m.c.InFleet || !started.OnTrial() || started.Journal.Now().IsRollback() {
-		return // the guard is only for a cluster member whose upgrade has yet to be accepted
+	select {
+	case <-started.Trial.Over:
+		// Over closes even if the trial got no result. OnTrial then stays true, and the process is about to exit.
+		if started.OnTrial() {
+			m.poller = poller{}
+			return response.Finding{}
+		}
+	case <-ctx.Done():
+	case <-time.After(m.poller.delay):
 	}
 
-	var poller poller
-	hung := false
-	for started.OnTrial() && ctx.Err() == nil {
-		if m.pollOnTrial(ctx, &poller) {
-			hung = true
-		}
-
-		select {
-		case <-started.Trial.Over:
-			// Over closes even if the trial got no result. OnTrial then stays true, and the process is about to exit.
-			if started.OnTrial() {
-				return
-			}
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+	if !started.OnTrial() {
+		m.beginTrialAfterAcceptance(m.poller.hungInOwnTrial)
+		m.poller = poller{}
+		return response.Finding{}
 	}
-	m.beginTrialAfterAcceptance(hung)
+
+	m.poller.delay = time.Second
+	return m.pollOnTrial(ctx, &m.poller)
 }
 
 // beginTrialAfterAcceptance starts the leader's trial from the facts saved in m.upcoming. The control loop might start
@@ -86,12 +85,11 @@ func (m *Monitor) beginTrialAfterAcceptance(hung bool) {
 	}
 }
 
-// pollOnTrial transfers leadership to a voter with the old binary, if this member leads but does not apply the log.
-// failed reports that this hang counts against the binary.
-func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) (failed bool) {
+// pollOnTrial returns a finding if this member leads but does not apply the log.
+func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) response.Finding {
 	members, err := m.members(ctx)
 	if err != nil {
-		return false
+		return response.Finding{}
 	}
 
 	// Without a quorum every leader fails, and a single voter has no successor.
@@ -104,18 +102,25 @@ func (m *Monitor) pollOnTrial(ctx context.Context, poller *poller) (failed bool)
 	upcoming := m.upcoming
 	m.mu.Unlock()
 	if !poller.hangs || upcoming.exempt { // a run without a leader's trial is exempt from this check
-		return false
+		return response.Finding{}
 	}
 
 	successors, _ := m.oldVoters(ctx, members, peer.Question{})
-	if len(successors) == 0 {
-		return false
+	found := response.Finding{Why: whyHangs}
+	found.Case = consequence.Case{
+		Finding:    consequence.LeaderFails,
+		Phase:      consequence.Trial,
+		Setup:      consequence.Cluster,
+		Reversible: true, // a leader that applies nothing has no better alternative
+		Standby:    len(successors) > 0,
 	}
+	found.StepDown = func(ctx context.Context) {
+		m.stepDownOrRollBack(ctx, members, successors)
 
-	m.stepDownOrRollBack(ctx, members, successors)
-
-	// If the binary has been healthy before, the hang is a failure rather than a slow start.
-	return upcoming.caughtUp
+		// If the binary has been healthy before, the hang is a failure rather than a slow start.
+		poller.hungInOwnTrial = poller.hungInOwnTrial || upcoming.caughtUp
+	}
+	return found
 }
 
 // stepDownOrRollBack transfers leadership from this hanging member to one of successors. The binary may only be

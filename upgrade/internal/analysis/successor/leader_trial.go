@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 )
 
 // A trial is the state of this member's trial as the leader in one run. Its clock runs only while the member leads.
@@ -45,16 +46,31 @@ type trial struct {
 	lostFailing bool   // the member has lost leadership while requests were failing
 	stepDowns   int    // how often it has given leadership back without failing the run
 
-	failure   string // why the member steps down
-	alarmOnly bool   // a failure only raises the alarm
-	blamed    bool   // the journal lists the binary as failed
-	result    *tracking.Analysis
+	failure      string // why the member steps down
+	irreversible bool   // the binary has failed when a rollback was ruled out
+	blamed       bool   // the journal lists the binary as failed
+	result       *tracking.Analysis
 
 	reported bool // result is reported instead of the ordinary canary result
 }
 
 // inRun reports whether the run of the trial has yet to end.
 func (t *trial) inRun() bool { return t.ended.IsZero() }
+
+// caseOf returns found with the circumstances that the trial knows. A trial that the operator has turned off counts as a
+// watch.
+func (t *trial) caseOf(found consequence.Finding) consequence.Case {
+	phase := consequence.Watch
+	if t.inRun() && !t.skipped {
+		phase = consequence.Run
+	}
+	return consequence.Case{Finding: found, Phase: phase, Setup: consequence.Cluster, Reversible: !t.irreversible}
+}
+
+// alarmOnly reports whether a failure as the leader would raise the alarm, rather than cause a rollback.
+func (t *trial) alarmOnly() bool {
+	return t.caseOf(consequence.LeaderFails).Action() != consequence.RollBack
+}
 
 // afterRun reports whether this is a trial that continues after its run, rather than one in its run or a watch.
 func (t *trial) afterRun() bool { return !t.inRun() && !t.watch }

@@ -73,14 +73,13 @@ func (m *Monitor) needsWatch(v *decide.View, lastTurn *journal.Analysis, restore
 // the run that has installed the binary, and restored reports that this run was a rollback. The caller holds m.mu.
 func (m *Monitor) beginWatch(chain string, restored bool) {
 	m.trial = &trial{
-		run:       chain,
-		chain:     chain,
-		limit:     limits.MaxTrial,
-		ended:     time.Now(),
-		finished:  restored,
-		watch:     true,
-		restored:  restored,
-		alarmOnly: true,
+		run:      chain,
+		chain:    chain,
+		limit:    limits.MaxTrial,
+		ended:    time.Now(),
+		finished: restored,
+		watch:    true,
+		restored: restored,
 	}
 
 	oldLeader := m.c.Started.Journal.Now().OldLeader // the old leader's traffic baseline

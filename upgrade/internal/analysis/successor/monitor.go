@@ -57,7 +57,9 @@ type Config struct {
 type Monitor struct {
 	c      Config
 	wakeup chan struct{}
-	damage chan struct{} // wakes yieldWhileDamaged
+	damage chan struct{} // wakes Run
+
+	poller poller // only Check and its findings use it
 
 	mu          sync.Mutex
 	upcoming    upcomingTrial
@@ -93,6 +95,9 @@ func New(c Config) *Monitor {
 	if bake.Leader.Run != "" && c.Started.Observed() {
 		m.begin(bake.Leader.Run, bake.Run)
 	}
+
+	// A member may be elected before its upgrade is accepted.
+	m.poller.inOwnTrial = !c.InFleet && c.Started.OnTrial() && !c.Started.Journal.Now().IsRollback()
 	return m
 }
 
@@ -262,9 +267,6 @@ func (m *Monitor) followRun(v *decide.View) {
 	case current.ID == trial.run && current.Status == tracking.Working:
 		// The run that began the trial is still in progress.
 		trial.skipped = !decide.HasLeaderTrial(current)
-		if trial.skipped { // the operator has turned the trial off, so a failure only raises the alarm
-			trial.alarmOnly = true
-		}
 		trial.applyRules(&current.Rules)
 
 	case decide.Continues(*current, trial.chain):
@@ -295,7 +297,6 @@ func (m *Monitor) noteEndOfRun() {
 	}
 
 	trial.ended = time.Now()
-	trial.alarmOnly = true
 	trial.failure = ""
 	m.editJournal(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{} })
 }

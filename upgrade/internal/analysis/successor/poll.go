@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -12,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
@@ -28,24 +28,20 @@ const (
 	stepDownTimeout = 5 * time.Second
 )
 
-// Run tracks whether this member is the leader, and acts on the verdict of its trial, until ctx is done.
-func (m *Monitor) Run(ctx context.Context) {
-	var background sync.WaitGroup
-	defer background.Wait()
-	background.Go(func() { m.yieldWhileDamaged(ctx) })
+// Check implements response.Monitor. It tracks whether this member is the leader, and how it does in that role.
+func (m *Monitor) Check(ctx context.Context) response.Finding {
+	if m.poller.inOwnTrial {
+		return m.checkInOwnTrial(ctx)
+	}
+	wait.For(ctx, m.poller.delay)
 
-	m.guardOwnTrial(ctx)
-
-	var poller poller
 	for ctx.Err() == nil {
 		m.mu.Lock()
 		trial := m.trial
 		m.mu.Unlock()
 
 		if trial != nil {
-			delay := m.poll(ctx, trial, &poller)
-			wait.For(ctx, delay)
-			continue
+			return m.poll(ctx, trial, &m.poller)
 		}
 
 		select {
@@ -53,20 +49,25 @@ func (m *Monitor) Run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+	return response.Finding{}
 }
 
-// A poller is the state of Run.
+// A poller is what Check keeps from one poll to the next.
 type poller struct {
-	at          time.Time  // time of the last poll
-	syncing     chan error // the result of the Sync under way; nil if there is none
-	hangs       bool       // the last Sync as the leader has timed out
-	loggedRoute string     // the last route that was logged
+	at          time.Time     // time of the last poll
+	delay       time.Duration // until the next one
+	syncing     chan error    // the result of the Sync under way; nil if there is none
+	hangs       bool          // the last Sync as the leader has timed out
+	loggedRoute string        // the last route that was logged
+
+	inOwnTrial     bool // the binary has yet to be accepted; see early_election.go
+	hungInOwnTrial bool // it has hung as the leader meanwhile
 }
 
 // A pollResult is what one poll has decided under Monitor.mu, and carries out after releasing it.
 type pollResult struct {
 	failure       string // why the binary has failed as the leader; "" if it has not
-	yields        bool   // it returns leadership to an old voter without failing the run
+	outage        bool   // it leads under its alarm, and fails so totally that an old voter should lead
 	hangs         bool   // it does not apply the log, or requests get no response
 	degradedRoute string // the worst route, if the verdict is degraded
 	changed       bool   // there is news for the control loop
@@ -74,12 +75,12 @@ type pollResult struct {
 }
 
 // poll runs one round of trial, in which this member's new binary is tested as the cluster's leader. It checks whether
-// this member leads and applies the log, updates the verdict, and steps down on a failure. It returns the delay until
-// the next round.
-func (m *Monitor) poll(ctx context.Context, trial *trial, poller *poller) (delay time.Duration) {
+// this member leads and applies the log, updates the verdict, and sets the delay until the next round.
+func (m *Monitor) poll(ctx context.Context, trial *trial, poller *poller) response.Finding {
+	poller.delay = time.Second
 	members, err := m.members(ctx)
 	if err != nil {
-		return time.Second
+		return response.Finding{}
 	}
 
 	// Without a quorum every leader fails, so such a leadership is not judged.
@@ -90,25 +91,25 @@ func (m *Monitor) poll(ctx context.Context, trial *trial, poller *poller) (delay
 
 	result, stillCurrent := m.observeAndEvaluate(ctx, trial, poller, members, leads)
 	if !stillCurrent {
-		return 0 // the control loop has ended or replaced the trial, so the caller continues at once
+		poller.delay = 0 // the control loop has ended or replaced the trial
+		return response.Finding{}
 	}
 	m.announce(result, poller)
 
 	if result.failure != "" && leads {
-		m.fail(ctx, trial, result.failure, members, poller.hangs)
-		return time.Second
+		return m.failure(ctx, trial, result.failure, members, poller.hangs)
 	}
-	if result.yields { // leadership returns to an old voter, but the run does not fail
-		m.yield(ctx, trial, members, poller.hangs)
-		return time.Second
+	if result.outage {
+		return m.outage(ctx, trial, members, poller.hangs)
 	}
 
 	// Poll at the regular rate only during a run, or if this round has news for the control loop.
+	poller.delay = pollAfterRun
 	rollingBack := trial.restored && m.c.LastRun().Status == tracking.Working
 	if result.inRun || result.changed || rollingBack {
-		return pollPeriod(members)
+		poller.delay = pollPeriod(members)
 	}
-	return pollAfterRun
+	return response.Finding{}
 }
 
 // observeAndEvaluate updates trial with this member's role and, if it leads, with its progress and its followers, and
@@ -164,7 +165,7 @@ func (m *Monitor) evaluate(leader cluster.Member, hangs bool) pollResult {
 
 	// Yield leadership only if the verdict is unchanged since the last poll, so that the control loop has had time to
 	// report it.
-	result.yields = leadsUnderAlarm && !result.changed && trial.mustYield(hangs)
+	result.outage = leadsUnderAlarm && !result.changed && trial.mustYield(hangs)
 
 	// A trial that has outlived its run ends once the binary is no longer observed. Only a member that leads under an
 	// alarm keeps its trial.

@@ -10,34 +10,55 @@ import (
 	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 )
 
-// fail handles a failure of this binary as the leader. Normally it records the failure, and transfers leadership to a
-// voter with the old binary. If the release cannot be rolled back, it only raises the alarm. hangs reports that this
-// member does not apply the log.
-func (m *Monitor) fail(ctx context.Context, trial *trial, why string, members []cluster.Member, hangs bool) {
+// failure records a failure of this binary as the leader, and returns it as a finding. hangs reports that this member
+// does not apply the log.
+func (m *Monitor) failure(
+	ctx context.Context, trial *trial, why string, members []cluster.Member, hangs bool,
+) response.Finding {
 	// diverged means that an old voter has rejected a log entry that this member has applied.
 	successors, diverged := m.oldVoters(ctx, members, peer.Question{})
 	barred := m.rollbackBarred(ctx)
 	if ctx.Err() != nil {
-		return
+		return response.Finding{}
 	}
 
 	irreversible := diverged || barred
-	isNew, stepsDown := m.recordFailureOnce(trial, why, irreversible)
-	if isNew {
-		defer m.c.Wake()
+	isNew, failed := m.recordFailureOnce(trial, why, irreversible)
+
+	found := response.Finding{Why: why}
+	found.Case = consequence.Case{
+		Finding:    consequence.LeaderFails,
+		Phase:      consequence.Run,
+		Setup:      consequence.Cluster,
+		Reversible: failed, // a recorded failure stands, whatever has happened since
 	}
-	if stepsDown && len(successors) > 0 {
-		err := m.stepDown(ctx, members, successors)
-		if err != nil && hangs {
-			err = m.abandonHungLeader(ctx, members, why, err)
-		}
-		if err != nil && ctx.Err() == nil {
-			m.c.Log.Warn("cannot give up leadership, retrying", "error", err)
-		}
+	found.StepDown = func(ctx context.Context) { m.stepDownAfterFailure(ctx, members, successors, why, hangs) }
+	if isNew {
+		found.Then = func(context.Context, response.Outcome) { m.c.Wake() }
+	}
+	return found
+}
+
+// stepDownAfterFailure transfers leadership to one of successors, if there are any, because of the failure why.
+func (m *Monitor) stepDownAfterFailure(
+	ctx context.Context, members []cluster.Member, successors []string, why string, hangs bool,
+) {
+	if len(successors) == 0 {
+		return
+	}
+
+	err := m.stepDown(ctx, members, successors)
+	if err != nil && hangs {
+		err = m.abandonHungLeader(ctx, members, why, err)
+	}
+	if err != nil && ctx.Err() == nil {
+		m.c.Log.Warn("cannot give up leadership, retrying", "error", err)
 	}
 }
 
@@ -45,10 +66,11 @@ func (m *Monitor) fail(ctx context.Context, trial *trial, why string, members []
 // transferred, and isNew is true only for the first call. stepsDown reports that the member must give up leadership.
 func (m *Monitor) recordFailureOnce(trial *trial, why string, irreversible bool) (isNew, stepsDown bool) {
 	m.mu.Lock()
-	isNew = m.trial == trial && trial.failure == "" && !trial.alarmOnly
+	isNew = m.trial == trial && trial.failure == "" && !trial.alarmOnly()
 	if isNew {
-		if irreversible {
-			trial.raiseAlarmOnly(why)
+		trial.irreversible = irreversible
+		if trial.alarmOnly() {
+			trial.finding = trial.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
 		} else {
 			m.recordFailure(why) // sets trial.failure
 		}
@@ -64,13 +86,6 @@ func (m *Monitor) recordFailureOnce(trial *trial, why string, irreversible bool)
 		m.c.Log.Warn("worst route as the leader "+secret.LogOnly, "route", route)
 	}
 	return isNew, stepsDown
-}
-
-// raiseAlarmOnly records the failure why as a finding, for a release that cannot be rolled back. It leaves t.failure
-// empty, so that the trial only raises the alarm.
-func (t *trial) raiseAlarmOnly(why string) {
-	t.alarmOnly = true
-	t.finding = t.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
 }
 
 // abandonHungLeader rolls this member back locally, because it hangs as the leader and its leadership transfer has
@@ -104,14 +119,23 @@ func (t *trial) mustYield(hangs bool) bool {
 	return hangs || requestsFail || t.finding.Verdict == rule.Failed
 }
 
-// yield transfers leadership to a voter with the old binary that is caught up, unless a rollback is ruled out.
-func (m *Monitor) yield(ctx context.Context, trial *trial, members []cluster.Member, hangs bool) {
+// outage returns the finding about a leader that fails totally under its alarm.
+func (m *Monitor) outage(ctx context.Context, trial *trial, members []cluster.Member, hangs bool) response.Finding {
 	question := peer.Question{Progress: !hangs} // nobody catches up with a hanging leader
 	successors, diverged := m.oldVoters(ctx, members, question)
-	if len(successors) == 0 || diverged || m.rollbackBarred(ctx) {
-		return
-	}
 
+	m.mu.Lock()
+	found := response.Finding{Case: trial.caseOf(consequence.LeaderOutage)}
+	m.mu.Unlock()
+
+	found.Standby = len(successors) > 0
+	found.Reversible = found.Standby && !diverged && !m.rollbackBarred(ctx)
+	found.StepDown = func(ctx context.Context) { m.yield(ctx, trial, members, successors) }
+	return found
+}
+
+// yield returns leadership to one of successors, without failing the run.
+func (m *Monitor) yield(ctx context.Context, trial *trial, members []cluster.Member, successors []string) {
 	err := m.stepDown(ctx, members, successors)
 	m.c.Log.Warn("returning leadership to the previous version, since requests keep failing", "error", err)
 	if err != nil {

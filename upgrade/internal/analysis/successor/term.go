@@ -111,7 +111,7 @@ func (t *trial) updateOutage(hangs bool) {
 	awaitsOwnVerdict := clientOutage == rule.Doubt && time.Since(t.failingSince) < limits.LeaderVerdictWait
 
 	switch {
-	case hangs && t.alarmOnly && !t.finished: // only an unfinished run can have an old voter to lead instead
+	case hangs && t.alarmOnly() && !t.finished: // only an unfinished run can have an old voter to lead instead
 		// The hang only raises the alarm and does not fail the trial, so it has to count as an outage.
 		t.outage = whyHangs
 		t.led = 0

@@ -17,7 +17,7 @@ func (t *trial) whyFailed(hangs bool) string {
 	switch {
 	case t.failure != "":
 		return t.failure
-	case t.alarmOnly || t.warming:
+	case t.alarmOnly() || t.warming:
 		return ""
 	case hangs:
 		return whyHangs
@@ -76,7 +76,7 @@ func (t *trial) whyDegraded() (text string, degraded bool) {
 // findingRaisesAlarm reports whether the finding about the leader's own traffic makes the verdict degraded.
 func (t *trial) findingRaisesAlarm() bool {
 	if t.finding.Verdict == rule.Failed {
-		return t.alarmOnly // otherwise the binary fails its trial instead
+		return t.alarmOnly() // otherwise the binary fails its trial instead
 	}
 	if t.finding.Verdict != rule.Degraded {
 		return false

@@ -12,9 +12,9 @@ import (
 
 // A leader with a damaged replica answers clients from wrong data, and sends its snapshots to other members.
 
-// yieldWhileDamaged transfers leadership whenever this member has it and is damaged, until ctx is done. It tries once
-// per term, because every attempt stops writes.
-func (m *Monitor) yieldWhileDamaged(ctx context.Context) {
+// Run transfers leadership whenever this member has it and is damaged, until ctx is done. It tries once per term,
+// because every attempt stops writes.
+func (m *Monitor) Run(ctx context.Context) {
 	triedInTerm := false
 	for ctx.Err() == nil {
 		if m.c.Damaged() == "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 )
 
 // MoreTime is appended to the reason for a rollback after a timeout, where the binary may have been merely slow. It
@@ -69,8 +70,18 @@ func (s *Started) enforceDeadline(g journal.Guard) (over bool) {
 	verdict := s.Trial.verdict(g, time.Now())
 	state := s.Journal.Now()
 	found := s.diagnose(verdict) // adds causes that the trial cannot see, such as an unreachable fleet database
-	if found.failure.Why == "" || !state.TrialReversible() {
+	if found.failure.Why == "" {
 		return false
+	}
+
+	overdue := consequence.Case{
+		Finding:    consequence.StaysUnready,
+		Phase:      consequence.Trial,
+		Restored:   state.IsRollback(),
+		Reversible: state.TrialReversible(),
+	}
+	if overdue.Action() != consequence.RollBack {
+		return false // the status shows that the binary has missed its deadline
 	}
 
 	// After a hand-over, the old process may be standing by to take over again. It checks the files itself.

@@ -54,7 +54,7 @@ type Bake struct {
 	// application, so the running server keeps NoRollback up to date. Barred is found at startup and is permanent.
 	NoRollback string `json:"no_way,omitempty"`
 	Barred     string `json:"barred,omitempty"`
-	Vouched    bool   `json:"vouched,omitempty"` // as in observation.Facts; kept up to date like NoRollback
+	Vouched    bool   `json:"vouched,omitempty"` // as in consequence.Case; kept up to date like NoRollback
 
 	Failed   string `json:"failed,omitempty"` // why the machine rolled back automatically
 	Alarm    string `json:"alarm,omitempty"`
@@ -65,7 +65,7 @@ type Bake struct {
 // Active reports whether the observation, or the rollback that it has caused, has neither ended nor expired.
 func (b Bake) Active() bool { return b.Run != "" && !b.Over && time.Now().Before(b.Lapses) }
 
-// Observation returns whether the accepted binary is still observed, and what may follow from a failure.
+// Observation returns whether the accepted binary is still observed, and in which phase.
 func (b Bake) Observation() observation.State {
 	if !b.Active() || b.Failed != "" {
 		return observation.State{}
@@ -76,7 +76,6 @@ func (b Bake) Observation() observation.State {
 		Analyzed: b.Analyzed,
 		Crashing: b.Crashing,
 		Alarmed:  b.Alarm != "",
-		Vouched:  b.Vouched,
 	})
 }
 

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
@@ -30,7 +31,7 @@ func (j Journal) TargetFacts() reversal.Facts {
 func (j Journal) AcceptedReversal() reversal.Answer {
 	facts := j.TargetFacts()
 	facts[reversal.Noted] = j.Bake.NoRollback != "" || j.Bake.Barred != ""
-	facts[reversal.Unvouched] = !j.Bake.Observation().CrashesRollBack
+	facts[reversal.Unvouched] = !j.Bake.crashesRollBack()
 	if !j.Bake.Restored {
 		return reversal.Decide(facts, reversal.AfterAcceptance)
 	}
@@ -44,6 +45,17 @@ func (j Journal) AcceptedReversal() reversal.Answer {
 		facts[reversal.Noted] = true
 	}
 	return reversal.Decide(facts, reversal.AfterRollback)
+}
+
+// crashesRollBack reports whether too many crashes would roll back the accepted binary, unless there is an obstacle.
+func (b Bake) crashesRollBack() bool {
+	crashes := consequence.Case{
+		Finding:    consequence.KeepsCrashing,
+		Phase:      b.Observation().Phase,
+		Reversible: true,
+		Vouched:    b.Vouched && b.Crashing, // a binary that has recovered stays
+	}
+	return crashes.Action() == consequence.RollBack
 }
 
 // Reversal answers whether the binary whose trial has failed may be rolled back.

@@ -1,11 +1,12 @@
-// Package observation decides whether an accepted binary is still observed, and what may follow from its failure. It is
-// pure. The journal stores the facts, so the answer is also available to a starting process and to the watchdog.
+// Package observation decides whether an accepted binary is still observed, and in which phase. It is pure. The journal
+// stores the facts, so the answer is also available to a starting process and to the watchdog.
 package observation
 
 import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 )
 
 // Facts describe an accepted binary on one member.
@@ -15,17 +16,14 @@ type Facts struct {
 	Analyzed bool          // the run has not skipped canary analysis
 	Crashing bool          // it has raised the alarm by crashing, and has not recovered
 	Alarmed  bool          // an alarm from its bake time is still raised
-	Vouched  bool          // a hook of the application confirms that the previous binary can use the data
 }
 
-// A State says whether an accepted binary is still observed, and what may follow from a failure. Whatever does
-// not cause a rollback raises the alarm.
+// A State says whether an accepted binary is still observed.
 type State struct {
 	Observed bool          // crashes are counted, and traffic is judged
 	Left     time.Duration // the least time until the observation ends
-	Late     bool          // the run and the bake time are over, so a total failure causes no rollback
-
-	CrashesRollBack bool // StartLimit crashes cause a rollback
+	Late     bool          // the run and the bake time are over
+	Phase    consequence.Phase
 }
 
 // Of returns the state of the observation period that follows a binary's acceptance.
@@ -37,21 +35,20 @@ func Of(facts Facts) State {
 	left := max(0, length-facts.SinceRun)
 
 	// The bake time lasts for as long as BakeTime is set: that field is 0 once it is over.
-	duringRunOrBakeTime := facts.SinceRun <= 0 || facts.BakeTime != 0
-	if duringRunOrBakeTime {
-		return State{Observed: true, Left: left, CrashesRollBack: true}
+	if facts.BakeTime != 0 {
+		return State{Observed: true, Left: left, Phase: consequence.BakeTime}
+	}
+	if facts.SinceRun <= 0 {
+		return State{Observed: true, Left: left, Phase: consequence.Run}
 	}
 
 	// The run and any bake time are over. An alarm prolongs the period, since only an observed binary can be seen to
 	// recover.
 	alarmed := facts.Crashing || facts.Alarmed
-	return State{
-		Observed: left > 0 || alarmed,
-		Left:     left,
-		Late:     true,
-		// The application may have changed its data by now, so it must confirm that a rollback is safe.
-		CrashesRollBack: facts.Crashing && facts.Vouched,
+	if left > 0 || alarmed {
+		return State{Observed: true, Left: left, Late: true, Phase: consequence.Watch}
 	}
+	return State{Late: true}
 }
 
 // IntendedExitHint returns the end of a message about exits that were counted as crashes. doubt says why they may have
