@@ -27,8 +27,8 @@ func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 	return self
 }
 
-// unfitToServe reports whether this process, the old one of a hand-over, should pass its clients on before the new one
-// is ready. An operator who skips the check of readiness asks for that too.
+// unfitToServe reports whether this process, the old one of a hand-over, should not serve the clients in place of the
+// new one. An operator who skips the check of readiness asks for that too.
 func (o *Orchestrator) unfitToServe(ctx context.Context) bool {
 	run := o.lastRun()
 	skipped := run.Overrides

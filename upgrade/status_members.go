@@ -43,6 +43,9 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 
 	// The member serves as long as the old process of a hand-over accepts its clients.
 	member.Old = o.old.On(member.ID, v, poll.reports)
+	if member.ID == o.self {
+		member.Old = append(member.Old, o.asOld.Accepting(o.c.Restart.Control)...)
+	}
 	if slices.ContainsFunc(member.Old, func(p api.OldProcess) bool { return p.Accepting }) {
 		member.NotServing = ""
 	}

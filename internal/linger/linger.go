@@ -27,8 +27,8 @@ type Hooks struct {
 	// stands by. When the returned context is done, this process stops promptly and reports the cause.
 	Begin func(holds func() Work) (unwanted context.Context, err error)
 
-	// Unfit reports whether this process should not keep its clients while the successor warms up. If it is nil, the
-	// successor accepts clients as soon as it has started.
+	// Unfit reports whether this process should not serve the clients for its successor. If it is nil, the successor
+	// accepts clients as soon as it has started, and keeps them.
 	Unfit func(context.Context) bool
 
 	// Resumable is called after a successor has failed and exited. If it returns an error, this process stops instead of

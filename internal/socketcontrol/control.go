@@ -50,8 +50,19 @@ type Control interface {
 	// once the old process is no longer fit to serve, and the caller must then call Ready.
 	DeferAccepting() (mustAccept <-chan struct{})
 
-	// Deferred reports whether DeferAccepting has taken effect, and this process has not accepted a client yet.
-	Deferred() bool
+	// HasStandby reports whether this process has begun to accept clients, and the old process of its hand-over could
+	// take them back. Once that process has been unfit to serve, it never can.
+	HasStandby() bool
+
+	// StepAside leaves the clients to the standby, or takes them back if why is "". why continues a sentence about the
+	// new process, and must not contain secrets. StepAside does not wait, and does nothing without a standby.
+	StepAside(why string)
+
+	// WhyAside returns why the old process has the clients, after DeferAccepting or StepAside. Otherwise it returns "".
+	WhyAside() string
+
+	// ServesForSuccessor reports whether this is the old process of a hand-over, and the new one has left it the clients.
+	ServesForSuccessor() bool
 
 	// AwaitSelfConnection waits until this process has a connection to one of its own listeners, and returns true. It
 	// returns false if ctx ends first. It polls, at first without pauses, so that it also sees a brief connection.

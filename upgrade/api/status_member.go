@@ -152,8 +152,11 @@ type OldProcess struct {
 	// InStop reports that the process is waiting for the application's stop functions.
 	InStop bool `json:"in_stop"`
 
-	// Accepting reports that a process in OldStandby still has all clients, because the new one is not ready yet.
+	// Accepting reports that a process in OldStandby has the clients, because the new one has stepped aside.
 	Accepting bool `json:"accepting,omitempty"`
+	// Because says why, and continues a sentence about the new process, such as "is not ready yet". It is empty if the
+	// status comes from the old process itself.
+	Because string `json:"because,omitempty"`
 }
 
 // These are the values of [OldProcess.State].

@@ -1189,7 +1189,8 @@ components:
           connections: { type: integer }
           jobs: { type: integer }
           in_stop: { type: boolean, description: It waits for the stop functions of the application }
-          accepting: { type: boolean, description: "It still has all clients, because the new process is not ready yet" }
+          accepting: { type: boolean, description: "It has the clients, because the new process has stepped aside" }
+          because: { type: string, description: "Why the new process has stepped aside, such as: is not ready yet" }
     Policy:
       type: object
       required: [mode]

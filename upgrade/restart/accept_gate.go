@@ -32,6 +32,7 @@ type gate struct {
 	file *socketFile    // the socket file that Close removes, or nil
 
 	commands atomic.Bool // see MarkForCommands
+	peers    bool        // it is from ListenPeers
 
 	mu            sync.Mutex
 	paused        bool

@@ -214,8 +214,12 @@ type handler struct {
 // close. The header is set before the handler runs, so a response that began before the drain keeps its connection, and
 // the next response carries the header.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// Register the request, so that a drain waits for it.
 	t, _ := r.Context().Value(trackerKey{}).(*tracker)
+	if h.s.redirectsToOldProcess(t, w, r) {
+		return
+	}
+
+	// Register the request, so that a drain waits for it.
 	next := h.next
 	if t != nil {
 		// The classifier wraps the handler, and watches the response to tell streams from ordinary requests.
@@ -229,7 +233,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer t.removeRequest(&c.request)
 	}
 
-	if h.s.asksToClose(r) {
+	if h.s.asksToClose(r) || h.s.leavesClientsOf(t) {
 		w.Header().Set("Connection", "close")
 		if t != nil {
 			h.s.noteCloseHeader(t, r)

@@ -28,7 +28,10 @@ func (c control) DeclarePlainDrain()              { c.s.slow.plainDrain.Store(tr
 func (c control) Draining() <-chan struct{}       { return c.s.drainingChannel() }
 func (c control) CutChildren() string             { return c.s.cutChildren() }
 func (c control) DeferAccepting() <-chan struct{} { return c.s.deferAccepting() }
-func (c control) Deferred() bool                  { return c.s.isDeferred() }
+func (c control) HasStandby() bool                { return c.s.standby() != nil }
+func (c control) StepAside(why string)            { c.s.stepAside(why) }
+func (c control) WhyAside() string                { return c.s.whyAside() }
+func (c control) ServesForSuccessor() bool        { return c.s.servesForSuccessor.Load() }
 func (c control) ProtectSocketFiles() func()      { return c.s.protectSocketFiles() }
 
 func (c control) AwaitSelfConnection(ctx context.Context) bool { return c.s.awaitSelfConnection(ctx) }

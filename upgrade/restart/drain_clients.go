@@ -385,6 +385,15 @@ func (s *Sockets) pause(ctx context.Context, gates []*gate) error {
 
 // undrain undoes a complete or partial drain: the server reads from its connections and accepts again.
 func (s *Sockets) undrain(gates []*gate) {
+	s.resumeServing(gates)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.drain = nil
+}
+
+// resumeServing is like undrain, but the drain stays registered.
+func (s *Sockets) resumeServing(gates []*gate) {
 	s.lameDuck.Store(false)
 	s.paused.Store(false)
 	s.meter.SetDraining(false)
@@ -400,7 +409,6 @@ func (s *Sockets) undrain(gates []*gate) {
 	if isClosed(s.lameDuckBegun) {
 		s.lameDuckBegun = make(chan struct{})
 	}
-	s.drain = nil
 	s.mu.Unlock()
 
 	for _, g := range gates {

@@ -129,3 +129,15 @@ func (s *Sockets) resumeLateRequests() bool {
 	}
 	return true
 }
+
+// closeAsRetired closes an idle connection so that it counts for Report.Retired, like one whose client was asked to
+// disconnect.
+func (t *tracker) closeAsRetired() {
+	t.askedToClose.Store(true)
+	t.raw.Close()
+}
+
+// closableWhenIdle reports whether t, whose state is v, is idle and can be closed without losing a request.
+func (t *tracker) closableWhenIdle(v verdict) bool {
+	return v == quiet && t.raw != nil && !hasUnread(t.raw)
+}

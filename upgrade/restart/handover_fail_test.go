@@ -120,7 +120,7 @@ func TestHandOverReadsLate(t *testing.T) {
 		child := &successor{process: &os.Process{Pid: 1}, ready: closed, confirmed: c.confirmed, linkClosed: closed, exited: closed}
 		h := &handOver{c: HandOverConfig{Until: c.until}, child: child, stopEarly: t.Context()}
 		for range 50 { // select chooses at random
-			if err := h.await(t.Context(), phase{done: child.ready, limit: time.Hour}); (err == nil) != c.goesOn {
+			if err := h.await(t.Context(), phase{done: child.ready, end: time.Now().Add(time.Hour)}); (err == nil) != c.goesOn {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}

@@ -76,7 +76,7 @@ type handOver struct {
 	child    *successor
 	released bool
 	unshare  func(restore bool) // ends shareFiles
-	drain    *drain             // set until accepting has stopped; nil with Release
+	drain    *drain             // set while this process accepts; nil with Release
 
 	hooks       linger.Hooks
 	stopEarly   context.Context // done when this process must stop soon; nil until a successor is started
@@ -150,31 +150,11 @@ func (h *handOver) attempt(ctx context.Context, path string) error {
 
 	h.unshare = h.s.shareFiles()
 	stats.KeepsServing = h.offersToServe()
+	stats.ServesAgain = h.offersToServe() && h.c.Until == UntilConfirmed
 	if err := h.startSuccessor(ctx, path, stats); err != nil {
 		return err
 	}
-
-	// startSuccessor also returns while the successor is still warming up. This process then keeps serving.
-	if !isClosed(h.child.ready) {
-		if err := h.serveDuringWarmUp(ctx); err != nil {
-			return err
-		}
-	}
-
-	// The successor is ready, so new clients go to it.
-	if err := h.stopAccepting(ctx); err != nil {
-		return err
-	}
-	if h.c.Until == UntilReady {
-		return nil
-	}
-	return h.await(ctx, phase{
-		done:    h.child.confirmed,
-		before:  "before it was confirmed",
-		limit:   h.c.ConfirmTimeout,
-		setting: "ConfirmTimeout",
-		last:    true,
-	})
+	return h.standBy(ctx)
 }
 
 // beginStandby calls the Begin hook, if there is one, and creates the two contexts that cut this process's remaining
@@ -244,7 +224,11 @@ func (h *handOver) startSuccessor(ctx context.Context, path string, p predecesso
 			return err
 		}
 		err = h.await(ctx, phase{
-			done: h.child.started, before: "before it was ready", limit: h.c.ReadyTimeout, setting: "ReadyTimeout",
+			done:    h.child.started,
+			before:  "before it was ready",
+			end:     time.Now().Add(h.c.ReadyTimeout),
+			limit:   h.c.ReadyTimeout,
+			setting: "ReadyTimeout",
 		})
 		if err == nil || start == maxStarts || !h.child.diedOfHangUp() {
 			return err
@@ -286,15 +270,15 @@ func (h *handOver) release(ctx context.Context) error {
 type phase struct {
 	done    <-chan struct{} // closed when the message arrives
 	before  string          // names the phase in errors
-	limit   time.Duration
-	setting string // the field of HandOverConfig that has the limit
-	last    bool   // the message is "confirmed"
+	end     time.Time
+	limit   time.Duration // the setting from which end follows
+	setting string        // its name in HandOverConfig
 }
 
 // await waits for the successor's message that ends the phase p. It fails if the limit of p passes or ctx ends. It also
 // fails if the successor exits or closes the link, unless the successor was confirmed before that.
 func (h *handOver) await(ctx context.Context, p phase) error {
-	timer := time.NewTimer(p.limit)
+	timer := time.NewTimer(time.Until(p.end))
 	defer timer.Stop()
 
 	child := h.child
@@ -308,8 +292,7 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 		h.stopServing(ctx)
 		return h.await(ctx, p)
 	case <-p.done:
-		// The last phase needs only its message, the confirmation. An earlier phase also needs a running successor.
-		if p.last || !isClosed(child.exited) {
+		if !isClosed(child.exited) {
 			return nil
 		}
 		// The successor has exited after its message. Its confirmation may still be unread on the link.
@@ -335,10 +318,10 @@ func (h *handOver) await(ctx context.Context, p phase) error {
 }
 
 // judgeLostSuccessor returns the result of the phase p once the successor has exited or closed the link. That is a
-// failure, unless the successor had completed p and was confirmed.
+// failure, unless the successor was ready and confirmed.
 func (h *handOver) judgeLostSuccessor(p phase) error {
 	child := h.child
-	if isClosed(p.done) && h.c.Until == UntilConfirmed && isClosed(child.confirmed) {
+	if isClosed(child.ready) && h.c.Until == UntilConfirmed && isClosed(child.confirmed) {
 		return nil
 	}
 	if isClosed(child.exited) {

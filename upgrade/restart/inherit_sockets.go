@@ -64,7 +64,9 @@ type predecessor struct {
 	Running     []int  `json:"running,omitempty"`      // the application's children, unless ClosedPipes names them
 	ClosedPipes string `json:"closed_pipes,omitempty"` // see describeClosedPipes
 
-	KeepsServing bool `json:"keeps_serving,omitempty"` // the old process of a hand-over understands msgWarmingUp
+	// The old process of a hand-over serves after a msgAside: before the first msgReady, and after it.
+	KeepsServing bool `json:"keeps_serving,omitempty"`
+	ServesAgain  bool `json:"serves_again,omitempty"`
 
 	known bool
 }

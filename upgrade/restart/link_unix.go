@@ -37,7 +37,7 @@ func claimLink(l *link, parent int) *parentProcess {
 		return nil
 	}
 	link := os.NewFile(uintptr(l.FD), "link to the previous process")
-	return &parentProcess{pid: parent, link: link, serving: make(chan struct{}, 1), unfit: make(chan struct{})}
+	return &parentProcess{pid: parent, link: link, unfit: make(chan struct{})}
 }
 
 // peerClosed reports whether the other end of a socket pair is closed.

@@ -70,19 +70,20 @@ func (h *heldFile) managed() bool { return h.from != nil && h.from.manager }
 // A socket from the service manager is matched by its bound address, or by its name with the network [FromManager]. If
 // there is no socket of that name, the error wraps [fs.ErrNotExist].
 func (s *Sockets) Listen(ctx context.Context, network, addr string) (net.Listener, error) {
-	return s.listen(ctx, network, addr, s.config().AcceptWhenReady)
+	const forPeers = false
+	return s.listen(ctx, network, addr, forPeers)
 }
 
 // ListenPeers is like [Sockets.Listen], for the port on which the members of a cluster communicate. It ignores
 // [Config.AcceptWhenReady] and accepts at once, because a member may need the others to become ready. It waits for
 // [Sockets.Ready] only in a hand-over, while the old process still accepts from the same socket.
 func (s *Sockets) ListenPeers(ctx context.Context, network, addr string) (net.Listener, error) {
-	return s.listen(ctx, network, addr, false)
+	const forPeers = true
+	return s.listen(ctx, network, addr, forPeers)
 }
 
-// listen inherits or opens a listener, wraps it so that it can pause, and registers it for the next restart. If
-// whenReady is true, the listener accepts only after Ready.
-func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bool) (net.Listener, error) {
+// listen inherits or opens a listener, wraps it so that it can pause, and registers it for the next restart.
+func (s *Sockets) listen(ctx context.Context, network, addr string, forPeers bool) (net.Listener, error) {
 	held := &heldFile{key: key{kindListener, network, addr}}
 	open := func() (net.Listener, error) { return s.config().ListenConfig.Listen(ctx, network, addr) }
 	listener, err := inheritOrOpen(ctx, s, held, net.FileListener, open)
@@ -100,7 +101,8 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 	}
 
 	gate := newGate(s, pausable)
-	gate.awaitingReady = whenReady
+	gate.peers = forPeers
+	gate.awaitingReady = !forPeers && s.config().AcceptWhenReady
 	if held.from != nil { // the listener is inherited, so it lacks the keep-alive settings of ListenConfig
 		gate.tune = s.tuneConn
 	}

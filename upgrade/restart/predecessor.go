@@ -7,17 +7,18 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"time"
 )
 
 // The one-byte messages that a successor sends to the old process.
 const (
-	msgWarmingUp = 'W' // only if the old process has set KeepsServing
+	msgAside     = 'W' // only if the old process has set KeepsServing, and after msgReady only with ServesAgain
 	msgReady     = 'R'
 	msgConfirmed = 'C'
 )
 
-// The one-byte messages that the old process sends to a successor that is warming up.
+// The one-byte messages that the old process sends to a successor that has stepped aside.
 const (
 	msgServing = 'S' // repeated, so that the successor notices if the old process is stopped or hangs
 	msgAccept  = 'A' // the successor must accept clients now
@@ -33,8 +34,10 @@ type parentProcess struct {
 	child bool     // this process is its child
 	link  *os.File // reaches EOF when the old process exits for any reason
 
-	serving chan struct{} // signalled by msgServing
-	unfit   chan struct{} // closed when it has sent msgAccept, or no longer stands by
+	unfit chan struct{} // closed when it has sent msgAccept, has fallen silent, or no longer stands by
+
+	mu       sync.Mutex // held while the clients change hands; it is locked before Sockets.mu
+	whyAside string     // "" unless it was asked to serve the clients
 }
 
 // send writes msg to the old process. It ignores errors, which occur only if that process has exited.
@@ -45,7 +48,7 @@ func (e *parentProcess) send(msg byte) { e.link.Write([]byte{msg}) }
 func (s *Sockets) awaitParent(parent *parentProcess) {
 	defer parent.link.Close()
 	link := bufio.NewReader(parent.link)
-	parent.readWarmUpMessages(link)
+	s.followStandby(parent, link)
 
 	// With msgReleased, the old process announces that it no longer stands by to take over again.
 	nextMessage, _ := link.Peek(1)
@@ -104,6 +107,7 @@ func (s *Sockets) Confirm() {
 	e := s.parent
 	s.mu.Unlock()
 	if e != nil {
+		s.giveUpOn(e) // it is about to close its listeners
 		e.send(msgConfirmed)
 	}
 }

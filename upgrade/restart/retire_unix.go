@@ -238,13 +238,6 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 	}
 }
 
-// closeAsRetired closes an idle connection so that it counts for Report.Retired, like one whose client was asked to
-// disconnect.
-func (t *tracker) closeAsRetired() {
-	t.askedToClose.Store(true)
-	t.raw.Close()
-}
-
 // cutOffLingering stops serving the clients that remain when the old process of a hand-over has waited long enough.
 func (s *Sockets) cutOffLingering(ctx context.Context) {
 	// Stop reading from the idle connections, so that no request begins that would get no answer.
@@ -264,11 +257,6 @@ func (s *Sockets) cutOffLingering(ctx context.Context) {
 		}
 		return verdict == serving || t.opaque() // opaque: hijacked or non-HTTP, so possibly busy
 	})
-}
-
-// closableWhenIdle reports whether t, whose state is v, is idle and can be closed without losing a request.
-func (t *tracker) closableWhenIdle(v verdict) bool {
-	return v == quiet && t.raw != nil && !hasUnread(t.raw)
 }
 
 // needsStopFunction reports whether t, whose state is v, is left for the application's stop functions to disconnect.

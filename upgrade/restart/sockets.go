@@ -124,11 +124,12 @@ type Sockets struct {
 	draining      chan struct{}
 	lameDuckBegun chan struct{} // closed when a drain begins, and replaced when it is undone
 	ready         bool
-	deferred      bool // the old process of a hand-over was asked to serve until Ready
 	last          predecessor
 	parent        *parentProcess // the old process of a hand-over while it stands by, or nil
 
 	restarting bool
+
+	servesForSuccessor atomic.Bool // this is the old process of a hand-over, and the new one has stepped aside
 
 	releaseCalls, reacquireCalls cutoff.Hook // the hooks of a hand-over
 
@@ -147,6 +148,7 @@ type Sockets struct {
 	h2c       atomic.Bool                          // a server speaks HTTP/2 on hijacked connections
 	lameDuck  atomic.Bool                          // responses ask HTTP/1 clients to disconnect
 	paused    atomic.Bool                          // accepting has paused, so HTTP/2 clients are asked too
+	aside     atomic.Bool                          // this process has paused, because the old one of its hand-over accepts
 	hasWaiter atomic.Bool                          // a goroutine waits on changed
 	retired   atomic.Int64                         // counts connections that closed after being asked to
 	changed   chan struct{}                        // signals that the state of a connection has changed
@@ -283,7 +285,7 @@ func (s *Sockets) closeUnclaimed(unclaimed []*inheritedFile) {
 // old process, which passes that on. parent is nil otherwise.
 func (s *Sockets) announceReady(parent *parentProcess) {
 	if parent != nil {
-		parent.send(msgReady)
+		s.endWarmUp(parent)
 		return
 	}
 	if _, err := sdNotify(notifyReady); err != nil {

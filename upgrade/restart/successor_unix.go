@@ -34,12 +34,16 @@ type successor struct {
 	oomScore string   // the oom_score_adj that it inherited, restored once it is confirmed
 	oomFile  *os.File // from raiseOOMScore
 
-	started          chan struct{} // closed when the successor sends msgWarmingUp or msgReady
+	started          chan struct{} // closed when the successor sends msgAside or msgReady
 	ready, confirmed chan struct{} // closed when it sends msgReady and msgConfirmed
 	linkClosed       chan struct{} // closed when no more messages can arrive
 	exited           chan struct{} // closed when the successor has exited, after status is set
 	status           syscall.WaitStatus
 	statusKnown      bool // status is valid
+
+	mu      sync.Mutex
+	aside   bool          // its latest message about the clients is msgAside
+	message chan struct{} // closed and replaced at each message
 }
 
 // spawn starts the binary at path as the new process of a hand-over. That process inherits the sockets and files, and
@@ -71,6 +75,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, stats predecessor) (*s
 		started:    make(chan struct{}),
 		ready:      make(chan struct{}),
 		confirmed:  make(chan struct{}),
+		message:    make(chan struct{}),
 		linkClosed: make(chan struct{}),
 		exited:     make(chan struct{}),
 	}
@@ -201,20 +206,40 @@ func (c *successor) readMessages() {
 	for {
 		n, err := c.link.Read(buf)
 		for _, msg := range buf[:n] { // each byte is a message
+			c.mu.Lock()
 			switch msg {
-			case msgWarmingUp:
+			case msgAside:
+				c.aside = true
 				started()
 			case msgReady:
+				c.aside = false
 				ready()
-				started() // the new process may have sent no msgWarmingUp before
+				started() // the new process may have had no warm-up
 			case msgConfirmed:
 				confirmed()
 			}
+			close(c.message)
+			c.message = make(chan struct{})
+			c.mu.Unlock()
 		}
 		if err != nil {
 			return
 		}
 	}
+}
+
+// nextMessage returns a channel that is closed when the successor sends another message.
+func (c *successor) nextMessage() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.message
+}
+
+// isAside reports whether the successor wants this process to serve the clients.
+func (c *successor) isAside() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.aside
 }
 
 // terminate stops the successor with SIGTERM, or SIGKILL after killGrace, and waits for it to exit.

@@ -25,7 +25,7 @@ import (
 
 // Others tracks the old processes that existed when this process started. No more can appear while it serves.
 type Others struct {
-	// Sockets tells whether the process that stands by still accepts the clients. It may be nil.
+	// Sockets tells whether the process that stands by accepts the clients. It may be nil.
 	Sockets socketcontrol.Control
 
 	mu    sync.Mutex
@@ -52,12 +52,20 @@ func (o *Others) entries() (all []oldfile.Entry) {
 
 // Running returns the old processes that are still running, oldest first.
 func (o *Others) Running() (all []api.OldProcess) {
-	warmingUp := o.Sockets != nil && o.Sockets.Deferred()
+	var whyAside string
+	if o.Sockets != nil {
+		whyAside = o.Sockets.WhyAside()
+	}
+
 	for _, e := range o.entries() {
-		if e.Alive && e.PID != os.Getpid() {
-			e.Accepting = warmingUp && e.State == api.OldStandby
-			all = append(all, e.OldProcess)
+		if !e.Alive || e.PID == os.Getpid() {
+			continue
 		}
+		if e.State == api.OldStandby {
+			e.Accepting = whyAside != ""
+			e.Because = whyAside
+		}
+		all = append(all, e.OldProcess)
 	}
 	return all
 }

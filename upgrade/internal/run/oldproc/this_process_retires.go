@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/linger"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -33,6 +34,7 @@ type Self struct {
 
 	fenced  atomic.Bool // a successor now writes the record and the journal
 	last    atomic.Pointer[snapshot]
+	listed  atomic.Pointer[api.OldProcess] // this process as of the start of its latest hand-over
 	retired chan struct{}
 }
 
@@ -44,6 +46,18 @@ func NewSelf(started *guard.Started) *Self {
 // Retired returns a channel that is closed once this process will never serve again. The engine then stops its
 // background work.
 func (s *Self) Retired() <-chan struct{} { return s.retired }
+
+// Accepting lists this process as an old one if it serves the clients for its successor. The HTTP API reaches this
+// process meanwhile. sockets may be nil.
+func (s *Self) Accepting(sockets socketcontrol.Control) []api.OldProcess {
+	if sockets == nil || !sockets.ServesForSuccessor() || s.listed.Load() == nil {
+		return nil
+	}
+
+	own := *s.listed.Load()
+	own.Accepting = true
+	return []api.OldProcess{own}
+}
 
 // Describe adds to ctx what the checks of a hand-over need to know about this server.
 func (s *Self) Describe(ctx context.Context) context.Context {
@@ -151,6 +165,7 @@ func (h *handOver) createStatusFile() (err error) {
 		Since:   time.Now().UTC(),
 	}
 	h.entry.Restart = cutoff.RestartID(h.engine)
+	h.listed.Store(new(h.entry.OldProcess))
 
 	program := h.Started.Program
 	upgradeDir := h.Started.Barrier().Dir

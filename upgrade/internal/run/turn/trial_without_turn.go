@@ -153,15 +153,15 @@ func noteTrialEnded(j *journal.Journal) {
 	j.NoteReadable("") // lift any ban on rollbacks that the application's Readable hook caused
 }
 
-// yieldToOldProcess makes this process exit if the old one of a hand-over still has all clients, and reports whether
-// the exit has begun. Ending the trial instead would pass the clients to a process that is not ready.
+// yieldToOldProcess makes this process exit if the old one of a hand-over has the clients, and reports whether
+// the exit has begun. Ending the trial instead would pass the clients to a process that cannot serve them.
 func (t *Trial) yieldToOldProcess(ctx context.Context) bool {
-	warmingUp := t.c.Sockets != nil && t.c.Sockets.Deferred()
-	if !warmingUp || !t.Started.MayReject() {
+	aside := t.c.Sockets != nil && t.c.Sockets.WhyAside() != ""
+	if !aside || !t.Started.MayReject() {
 		return false
 	}
 
-	why := journal.CauseOther.Failure("was not ready yet when a rollback was requested")
+	why := journal.CauseOther.Failure("was not serving when a rollback was requested")
 	why.Unexplained = true
 	t.Started.Reject(why)
 	return wait.For(ctx, parkTimeout) != nil // the guard ends ctx, unless it fails

@@ -118,7 +118,10 @@ func (m *moment) judgeOldProcesses(member *api.StatusMember) {
 	for _, process := range member.Old {
 		if process.Accepting {
 			headline := "serves from its old process " + strconv.Itoa(process.PID) + ", with " + process.Version
-			m.report(member, Lingering, Info, headline, "The new process gets the clients once it is ready")
+			if process.Because != "" {
+				headline += ", because the new one " + process.Because
+			}
+			m.report(member, Lingering, Info, headline, "The new process gets the clients once it can serve them")
 		}
 	}
 }
@@ -347,7 +350,7 @@ func (m *moment) judgeFiles(member *api.StatusMember) {
 }
 
 // describeOldProcesses describes the old processes that member still runs after hand-overs, with their connections and
-// jobs. It omits one that only stands by during a trial, or still accepts the clients.
+// jobs. It omits one that only stands by during a trial, or accepts the clients.
 func describeOldProcesses(member *api.StatusMember) string {
 	onTrial := member.OnTrial || InFlight(member.State)
 

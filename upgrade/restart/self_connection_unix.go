@@ -10,85 +10,18 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 const (
-	// fitnessInterval is how often the old process checks that it should keep serving while its successor warms up.
-	fitnessInterval = 100 * time.Millisecond
-
 	// awaitSelfConnection polls without pauses for spinTime, and then at connectionScanInterval.
 	spinTime               = 5 * time.Millisecond
 	connectionScanInterval = 10 * time.Millisecond
 	// spareDescriptors is how far above the highest open descriptor a scan looks for new ones.
 	spareDescriptors = 16
 )
-
-// offersToServe reports whether this process can keep serving while its successor warms up.
-func (h *handOver) offersToServe() bool { return !h.released && h.hooks.Unfit != nil }
-
-// serveDuringWarmUp keeps serving until the successor, which has started, is ready.
-func (h *handOver) serveDuringWarmUp(ctx context.Context) error {
-	// Three helpers run until this function returns, which first cancels their context and then waits for them.
-	warmUp, end := context.WithCancel(ctx)
-	var helpers sync.WaitGroup
-	defer helpers.Wait()
-	defer end()
-
-	// Leave the operator's commands to the successor, h.child.
-	helpers.Go(func() { h.yieldCommands(warmUp) })
-	helpers.Go(func() { h.sendServingHeartbeats(warmUp) })
-	helpers.Go(func() { // if this process can no longer serve, the successor must accept early
-		if h.awaitUnfit(warmUp) {
-			h.child.send([]byte{msgAccept})
-		}
-	})
-
-	return h.await(ctx, phase{
-		done: h.child.ready, before: "before it was ready", limit: h.c.ConfirmTimeout, setting: "ConfirmTimeout",
-	})
-}
-
-// sendServingHeartbeats notifies the successor at intervals that this process still serves, until ctx ends.
-func (h *handOver) sendServingHeartbeats(ctx context.Context) {
-	for sleepContext(ctx, parentSilence/10) == nil {
-		h.child.send([]byte{msgServing})
-	}
-}
-
-// awaitUnfit waits until this process is unfit to serve or has to stop, and returns false if ctx ends first.
-func (h *handOver) awaitUnfit(ctx context.Context) bool {
-	for h.stopEarly.Err() == nil && !h.hooks.Unfit(ctx) {
-		if sleepContext(ctx, fitnessInterval) != nil {
-			return false
-		}
-	}
-	return ctx.Err() == nil
-}
-
-// yieldCommands leaves the operator's commands to the successor. Until ctx ends, it also disconnects the commands that
-// are watching this process, whose status is out of date. Undoing the drain resumes the listener.
-func (h *handOver) yieldCommands(ctx context.Context) {
-	isForClients := func(g *gate) bool { return !g.commands.Load() }
-	_ = h.s.pause(ctx, slices.DeleteFunc(slices.Clone(h.gates), isForClients)) // if it fails, both processes answer
-
-	poll(ctx, func() bool {
-		for _, t := range h.s.connections() {
-			if t.gate == nil || isForClients(t.gate) {
-				continue
-			}
-			v, _, _ := t.judge(h.s.now())
-			watches := v == serving && t.onlyPolls()
-			if watches || v == quiet {
-				t.raw.Close()
-			}
-		}
-		return false
-	})
-}
 
 // awaitSelfConnection implements socketcontrol.Control.AwaitSelfConnection: it waits until this process has a
 // connection to one of its own listeners, other than those for commands. It returns false if ctx ends first.
