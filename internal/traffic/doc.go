@@ -99,6 +99,7 @@
 //	content_inspection.go    sampling one response per route and second
 //	content_hashes.go        what is kept of that response
 //	json.go                  the scanner for JSON
-//	ignore_health_checks.go  requests that are not traffic
+//	health_checks.go         requests that are not traffic
+//	tally.go                 counting health checks, and failures that have no route
 //	resource_usage.go        resource usage
 package traffic

@@ -13,13 +13,16 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// A Meter counts requests. It is safe for concurrent use, and a request takes no lock. A nil Meter counts nothing.
+// A Meter counts requests. It is safe for concurrent use, and a request takes no lock, unless it is a health
+// check or fails without a route. A nil Meter counts nothing.
 type Meter struct {
 	// Every request reads these fields, so those that change often are allocated separately.
 	epoch       time.Time
 	tables      [1 + views]atomic.Pointer[table] // the Meter's own routes, then one table or nil per View
 	unjudged    *route                           // health checks, and requests whose status is not visible
 	misses      *misses
+	health      *tally // Sample.Health
+	unrouted    *tally // Sample.Unrouted
 	writer      atomic.Pointer[knownWriter]
 	connections *atomic.Int64
 	jobs        *atomic.Int64 // calls of Request that are not done
@@ -38,6 +41,8 @@ func New() *Meter {
 	m := &Meter{epoch: time.Now(), unjudged: newRoute(), misses: &misses{seed: maphash.MakeSeed()}}
 	m.connections = new(atomic.Int64)
 	m.jobs = new(atomic.Int64)
+	m.health = new(tally)
+	m.unrouted = new(tally)
 	m.active = make(chan struct{}, 1)
 	m.tables[0].Store(newTable(map[string]*route{}, newRoute()))
 	m.tickets.New = func() any { return new(atomic.Uint64) }
@@ -66,8 +71,11 @@ func (m *Meter) Take() Sample {
 
 	// Table 0 has the Meter's own routes. Table 1+v has those of view v, or is nil if that view is not watched.
 	ownTable := m.tables[0].Load()
+	now := time.Since(m.epoch)
 	s := Sample{
-		Routes:      ownTable.take(),
+		Routes:      ownTable.take(now),
+		Health:      m.health.take(),
+		Unrouted:    m.unrouted.take(),
 		Full:        len(ownTable.routes) >= MaxRoutes,
 		Served:      Protocol(m.served.Load()),
 		Dropped:     Protocol(m.dropped.Swap(0)),
@@ -76,7 +84,7 @@ func (m *Meter) Take() Sample {
 	}
 	for v := range s.views {
 		if t := m.tables[1+v].Load(); t != nil {
-			s.views[v] = t.take()
+			s.views[v] = t.take(now)
 		}
 	}
 	s.Reached = m.unjudged.take().Begun > 0 || len(s.Routes) > 0 // unjudged requests, such as health checks, count too

@@ -24,7 +24,9 @@ func (m *Meter) begin(method, path string) pending {
 	for i := range m.tables {
 		if t := m.tables[i].Load(); t != nil {
 			p.routes[i] = t.find(method, path)
-			p.routes[i].begun.Add(1)
+			if p.routes[i].begun.Add(1) == 1 {
+				p.routes[i].firstBegan.Store(int64(p.began))
+			}
 		}
 	}
 	wait.Signal(m.active)
@@ -118,6 +120,9 @@ func (p *pending) move(r result, t *table, pattern, endpoint string, rpc bool) {
 	// later that the route failed before its first success.
 	if !r.succeeded() {
 		m.misses.add(name)
+		if r == failed {
+			m.unrouted.add(cleanName(string(name)), Counts{Begun: 1, Failed: 1})
+		}
 		return
 	}
 

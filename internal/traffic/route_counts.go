@@ -40,6 +40,8 @@ type route struct {
 	inspectAfter atomic.Int64 // successes in this second before the one to inspect; -1 once that has begun
 	inspected    atomic.Pointer[inspection]
 
+	firstBegan atomic.Int64 // pending.began of the first request since the last take
+
 	checksLeft atomic.Int32 // how many more responses get a codingCheck, because one has failed it
 
 	// Only the reader of the Meter uses these.
@@ -48,7 +50,7 @@ type route struct {
 	withheld    int64
 	withheldLog float64 // LogLatency of the withheld streams
 
-	_ [16]byte // padding to a multiple of the cache line size
+	_ [8]byte // padding to a multiple of the cache line size
 }
 
 // A cohort counts the open streams that began in one second.

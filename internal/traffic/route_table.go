@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A table finds the route of a request from its method and path alone. That works before the router has run, and so
@@ -136,11 +137,14 @@ func (t *table) find(method, path string) *route {
 }
 
 // take returns and resets the request counts of all routes, by name. It omits idle routes.
-func (t *table) take() map[string]Counts {
+func (t *table) take(now time.Duration) map[string]Counts {
 	all := map[string]Counts{}
 	add := func(name string, r *route) {
 		if counts := r.take(); counts != (Counts{}) {
 			counts.Pattern = r.pattern.Load() != nil
+			if counts.Begun > counts.Ended() {
+				counts.Age = max(0, now-time.Duration(r.firstBegan.Load()))
+			}
 			all[name] = counts
 		}
 	}

@@ -14,15 +14,52 @@ func HasProbePath(r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return strings.HasPrefix(r.URL.Path, grpcHealth)
 	}
+	return hasHealthPath(r) || lastSegment(r) == "metrics"
+}
 
-	path := strings.TrimSuffix(r.URL.Path, "/")
-	lastSegment := path[strings.LastIndexByte(path, '/')+1:]
-	switch strings.TrimPrefix(lastSegment, "_") {
+// hasHealthPath reports whether r is a GET or HEAD of a path such as /healthz.
+func hasHealthPath(r *http.Request) bool {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return false
+	}
+
+	switch lastSegment(r) {
 	case "health", "healthz", "healthy", "healthcheck", "health-check", "health_check", "ready", "readyz", "readiness",
-		"live", "livez", "liveness", "startupz", "ping", "metrics":
+		"live", "livez", "liveness", "startupz", "ping":
 		return true
 	}
 	return false
+}
+
+// lastSegment returns the last segment of the path of r, without a leading underscore.
+func lastSegment(r *http.Request) string {
+	path := strings.TrimSuffix(r.URL.Path, "/")
+	return strings.TrimPrefix(path[strings.LastIndexByte(path, '/')+1:], "_")
+}
+
+// countsHealthPath reports whether the answer to r goes into Sample.Health. A server that is being drained may fail its
+// health checks on purpose.
+func (m *Meter) countsHealthPath(r *http.Request) bool {
+	return hasHealthPath(r) && len(r.URL.Path) <= maxName && !m.off() && !m.draining.Load()
+}
+
+// endHealthCheck counts the answer of c to a request for the health path.
+func (c *call) endHealthCheck(path string) {
+	var answer Counts
+	switch status := int(c.status); {
+	case c.settled.Load():
+		// The library's own route has answered. It follows the Ready hook, which has rules of its own.
+		answer.Good = 1
+	case !c.returned || c.leftBefore:
+		answer.Failed = 1
+	case status < 300, status == http.StatusNotModified:
+		answer.Good = 1
+	case status < 400, status == http.StatusUnauthorized, status == http.StatusForbidden, status == http.StatusNotFound:
+		answer.Rejected = 1
+	default:
+		answer.Failed = 1
+	}
+	c.meter.health.add(path, answer)
 }
 
 // isHealthCheck reports whether r looks like a health check or a scrape of metrics, by its path or its User-Agent.
