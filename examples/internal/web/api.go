@@ -23,6 +23,7 @@ type API struct {
 // Mount registers the shared routes on mux.
 func (a *API) Mount(mux *http.ServeMux) {
 	mux.HandleFunc("GET /api/v3/info", a.RequireUser(a.info))
+	mux.HandleFunc("GET /api/v3/ready", a.RequireUser(a.info))
 	mux.HandleFunc("GET /api/v3/users/{user}/token", a.RequireUser(a.token))
 }
 

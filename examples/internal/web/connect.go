@@ -126,9 +126,10 @@ func Connect(dir, variable string) func(context.Context, upgradecmd.Target) (htt
 	}
 }
 
-// Ping returns nil if the server at url responds to an authenticated API request.
+// Ping returns nil if the server at url responds to an authenticated API request. It asks a health path, or
+// canary analysis would take it for a client.
 func (a *Accounts) Ping(ctx context.Context, url string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/api/v3/info", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/api/v3/ready", nil)
 	if err != nil {
 		return err
 	}
