@@ -70,6 +70,7 @@
 //	analysis/integrity            judging this member's replica: errors of Apply, checksums, snapshots, damage
 //	analysis/progress             confirming that members still apply the log
 //	analysis/bake                 observing an accepted binary
+//	analysis/relapse              a binary on trial that is no longer ready
 //	analysis/response             the loop that acts on findings: stepping aside, rolling back
 //
 //	member/record                 reading, writing and polling the record; history; logging the transcript

@@ -30,7 +30,7 @@ type Analysis struct {
 	Final bool `json:"final,omitempty"`
 
 	// Findings has an opaque key for each finding that Text describes, the main one first. An operator who resumes accepts
-	// these.
+	// these. With [VerdictNotJudged], the keys are of routes that only fail on this member.
 	Findings []string `json:"findings,omitempty"`
 
 	// LastGood is set if the binary is degraded only in comparison with this earlier version. Such a verdict holds no run.

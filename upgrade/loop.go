@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/relapse"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
@@ -120,7 +121,9 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 	for _, run := range []func(context.Context){o.canary.Run, o.integrity.Run, o.successor.Run, o.bake.Run, o.feed.Run} {
 		awaits = append(awaits, runInBackground(ctx, run))
 	}
-	for _, monitor := range []response.Monitor{o.canary, o.integrity, o.successor, o.bake} {
+
+	readiness := &relapse.Monitor{Started: o.started, Sockets: o.c.Restart.Control, Health: o.health}
+	for _, monitor := range []response.Monitor{o.canary, readiness, o.integrity, o.successor, o.bake} {
 		respond := func(ctx context.Context) { o.responder.Run(ctx, monitor) }
 		awaits = append(awaits, runInBackground(ctx, respond))
 	}

@@ -225,12 +225,13 @@ func (o *Orchestrator) buildRun(machine precheck.Machine) {
 	o.buildSuccessor()
 
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
-		Limits:  c.limits(),
-		Checker: o.checker,
-		Watched: machine.Watched,
-		Confirm: c.Restart.Confirm,
-		Lend:    c.Restart.Lend,
-		Sockets: c.Restart.Control,
+		Limits:    c.limits(),
+		Checker:   o.checker,
+		Watched:   machine.Watched,
+		Confirm:   c.Restart.Confirm,
+		Lend:      c.Restart.Lend,
+		Sockets:   c.Restart.Control,
+		Responder: o.responder,
 	})
 	o.shutdown = turn.NewShutdown(app, o.life, c.Logger)
 	o.turn = turn.New(parts, turn.Config{
@@ -422,6 +423,7 @@ func (c Config) withMeasurements(analysis canary.Config) canary.Config {
 		analysis.Cluster = c.Cluster
 	}
 
+	analysis.Sockets = c.Restart.Control
 	analysis.Meter = c.Restart.Traffic
 	if slices.Contains(c.SkipChecks, api.CheckResponseContent) {
 		analysis.Meter.DisableInspection()

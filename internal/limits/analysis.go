@@ -36,6 +36,31 @@ const (
 	LastingSeconds = 10
 )
 
+// A hand-over, in which the old process can take the clients back. A try is the time between two such rounds.
+const (
+	SuspicionRequests = 3                      // failed or overdue requests without a success that end a try
+	ReliableErrors    = 0.05                   // the share of the route's requests that the previous binary may have failed
+	MinOverdueRequest = 250 * time.Millisecond // a request is overdue after HangFactor times the slowest, or after this
+
+	// AsideSeconds is the wait between two tries, in which a warm-up or a short outage may end.
+	AsideSeconds = MinStreakSeconds
+
+	// MinTrialLeft is the time that a trial must have left for a wait, so that a verdict can follow without the standby.
+	MinTrialLeft = 2 * MinStreakSeconds * time.Second
+
+	// A Ready hook that calls its own port reaches the old process while the binary is aside. It may pass for that
+	// reason, so a second relapse lasts RelapseWait, and each further one LongRelapseWait. It may also fail for that
+	// reason, so it gets a call with the clients after each RelapseWait.
+	RelapseWait, LongRelapseWait = AsideSeconds * time.Second, time.Minute
+)
+
+// Health paths. One is judged if the previous binary has answered it with 2xx in MinHealthChecks seconds, and with
+// nothing else in the last BaselineSeconds of them.
+const (
+	MinHealthChecks = 3
+	MaxHealthGap    = 90 // seconds between two checks; a path with longer gaps has no load balancer
+)
+
 // Error rate and latency, which only raise the alarm. They are measured in windows.
 const (
 	WindowSeconds, WindowRequests = 5, 60 // a window has at least both

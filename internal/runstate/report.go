@@ -187,6 +187,9 @@ type Checked struct {
 	// Traffic is set if the member has client traffic by which canary analysis can judge its new binary.
 	Traffic bool `json:"traffic,omitempty"`
 
+	// RolePaths has the keys of the health paths that the member does not answer with 2xx, separated by spaces.
+	RolePaths string `json:"role_paths,omitempty"`
+
 	// FromArchive is set if a fleet member lacks the binary that a rollback restores, and will install it from its
 	// archive.
 	FromArchive bool `json:"from_archive,omitempty"`

@@ -173,6 +173,9 @@ type Run struct {
 	Troubled string `json:"troubled,omitempty"`
 	Damaged  string `json:"damaged,omitempty"`
 
+	// RolePaths joins the members' [Checked.RolePaths]. Such a health path may report a role, and is judged on no member.
+	RolePaths string `json:"role_paths,omitempty"`
+
 	// Back is a queued rollback, which starts automatically once the cancellation of this run is complete.
 	Back Back `json:"back,omitzero"`
 

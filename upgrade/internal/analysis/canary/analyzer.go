@@ -7,12 +7,14 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -21,6 +23,8 @@ type Config struct {
 	Self    string
 	Started *guard.Started
 	Cluster cluster.Membership // nil in a fleet, where clients get the same service from the leader as from others
+
+	Sockets socketcontrol.Control // may be nil
 
 	// The Analyzer does nothing if both are nil.
 	Meter *traffic.Meter
@@ -40,6 +44,9 @@ type Facts struct {
 	Run        runstate.Run
 	Leads      bool // this member is the leader, and not the only member
 	Standalone bool
+
+	// FailingOnOthers has the keys of the findings about routes without a baseline that all other members report.
+	FailingOnOthers []string
 }
 
 // An Analyzer measures the traffic and resource use of this process, and compares them with the previous binary's. It
@@ -135,7 +142,10 @@ func (a *Analyzer) Check(ctx context.Context) response.Finding {
 
 	a.sample = a.c.Meter.Take()
 	a.addSecond(a.sample)
-	return a.Failure()
+	if failure := a.Failure(); failure.Finding != consequence.None {
+		return failure
+	}
+	return a.suspicion()
 }
 
 // sleepWhileIdle saves wake-ups on a server without traffic and without a binary to judge. s is the latest sample, and
@@ -193,7 +203,7 @@ func (a *Analyzer) addSecond(s traffic.Sample) {
 // tick adds one second of traffic to the history, and compares it with the previous binary's. If the result has
 // changed, tick returns the follow-up work, which may block on the disk or the logger and so must run without the lock.
 func (a *Analyzer) tick(s traffic.Sample) (act func()) {
-	if len(s.Routes) > 0 {
+	if s.Reached {
 		wait.Signal(a.hadRequests)
 	}
 
@@ -218,6 +228,10 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 		}
 	}
 
+	// A health path may report that the member leads, or is being taken out of rotation.
+	if a.primary() || a.facts.Run.Restart.InProgress() {
+		s.Health = nil
+	}
 	return a.compare(s, resources)
 }
 

@@ -2,6 +2,7 @@ package canary
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -24,9 +25,12 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	forJournal := a.saved
 	if a.primary() {
 		// This member leads, and will come back as a follower. Only the results of applying the log are comparable.
-		forJournal = rule.Baseline{Entries: forJournal.Entries}
+		forJournal = rule.Baseline{Entries: forJournal.Entries, Failing: forJournal.Failing}
 	}
 	forJournal.Led = a.primary() || time.Since(a.led) < justLed // the member leads, or did until just now
+	if forJournal.Led {
+		forJournal.Health = nil // its answers may have reported that role
+	}
 
 	next.Baseline, _ = json.Marshal(forJournal) // on error, the next binary is not judged
 	next.Before = a.recentTraffic()
@@ -74,6 +78,13 @@ func (a *Analyzer) HasTraffic() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return !a.primary() && a.history.Baseline().HasTraffic()
+}
+
+// RolePaths returns the keys of the health paths that this member does not answer with 2xx, separated by spaces.
+func (a *Analyzer) RolePaths() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return strings.Join(a.history.Baseline().FailingHealthPaths(), " ")
 }
 
 // Failing reports whether requests have begun to fail since the last call of Baseline. The caller then saves a new

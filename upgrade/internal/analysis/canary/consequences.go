@@ -2,7 +2,9 @@ package canary
 
 import (
 	"cmp"
+	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
@@ -20,6 +22,30 @@ func (a *Analyzer) Failure() response.Finding {
 		return a.current.failure
 	}
 	return response.Finding{}
+}
+
+// suspicion returns the finding for which the binary on trial steps aside. It is zero if there is none.
+func (a *Analyzer) suspicion() response.Finding {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	c := a.activeComparison()
+	if c == nil || !c.judge.Aside() {
+		return response.Finding{}
+	}
+	return response.Finding{Case: response.InTrial(consequence.Suspicion, a.c.Started, a.c.Sockets)}
+}
+
+// mayStepAside reports whether a suspicion would make the binary step aside. The caller holds a.mu.
+func (a *Analyzer) mayStepAside() bool {
+	if response.InTrial(consequence.Suspicion, a.c.Started, a.c.Sockets).Action() != consequence.StepAside {
+		return false
+	}
+
+	// At the end of its longest trial, even a binary in doubt is accepted. The verdict has to come before that.
+	now := time.Now()
+	latestEnd := a.capExtension(a.current.countedSince(now).Add(limits.MaxTrial), time.Time{})
+	return latestEnd.Sub(now) >= limits.MinTrialLeft
 }
 
 // caseOf returns found with those circumstances that can be known without reading a file. The caller holds a.mu.
@@ -61,7 +87,7 @@ func (a *Analyzer) combineFindings() {
 		replica.Accepted = false // or it would rank below any other alarm
 	}
 
-	c.finding = replica.Worse(clients)
+	c.finding = replica.Worse(clients).Worse(a.judgeWithoutBaseline())
 }
 
 // limitToConsequence returns found with the verdict that matches its consequence. ifFailed is its kind if the evidence
@@ -76,6 +102,7 @@ func (a *Analyzer) limitToConsequence(found rule.Finding, ifFailed consequence.F
 	if found.Verdict == rule.Failed {
 		circumstances.Finding = ifFailed
 		circumstances.Reversible = a.c.Started.MayReject()
+		circumstances.Standby = response.HasStandby(a.c.Started, a.c.Sockets)
 	}
 
 	switch circumstances.Action() {

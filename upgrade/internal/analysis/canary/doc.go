@@ -22,7 +22,9 @@
 //
 //	analyzer.go                  sampling the traffic
 //	baseline_for_next_binary.go  the baseline for the next binary
-//	comparison.go                starting, feeding and ending a comparison, and acting on its verdict
+//	comparison.go                starting, feeding and ending a comparison
+//	consequences.go              the findings for package response
+//	without_baseline.go          routes that only fail, if the previous binary had no traffic
 //	verdict.go                   the verdict that the member reports
 //	log_worst_route.go           logging the route that regressed most
 //	trial_length.go              how long the analysis prolongs a trial

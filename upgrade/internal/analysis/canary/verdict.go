@@ -1,6 +1,7 @@
 package canary
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -75,6 +76,9 @@ func needsRefresh(old, next *tracking.Analysis, onTrial bool) bool {
 	if onTrial && hasNewRequests && age >= refreshOnTrial {
 		return true
 	}
+	if next.Verdict == tracking.VerdictNotJudged {
+		return !slices.Equal(old.Findings, next.Findings) // the leader compares all of them
+	}
 	return next.Verdict == tracking.VerdictDegraded && age >= refreshDegraded
 }
 
@@ -100,7 +104,11 @@ func (a *Analyzer) assess(after *tracking.Traffic, onTrial bool) (_ assessment, 
 	if c.verdict() == tracking.VerdictPassed {
 		return assessment{}, false // the binary has passed, and the traffic has ended since
 	}
-	return assessment{verdict: tracking.VerdictNotJudged, text: "was not judged: " + c.unjudged}, true
+	return assessment{
+		verdict:  tracking.VerdictNotJudged,
+		text:     "was not judged: " + c.unjudged,
+		findings: c.failingKeys(),
+	}, true
 }
 
 // findRegression returns a failed or degraded verdict, if there is evidence for one. The caller holds a.mu.

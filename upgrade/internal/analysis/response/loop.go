@@ -12,6 +12,8 @@ package response
 
 import (
 	"context"
+	"sync"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/socketcontrol"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -74,10 +76,15 @@ type Config struct {
 // A Responder acts on the findings of one process. It is safe for concurrent use.
 type Responder struct {
 	c Config
+
+	mu         sync.Mutex
+	reasons    map[Monitor]string // why each monitor wants the standby to have the clients, or ""
+	whyAside   string             // one of them
+	returnedAt time.Time          // when the binary last took the clients back
 }
 
 // New returns a Responder.
-func New(c Config) *Responder { return &Responder{c: c} }
+func New(c Config) *Responder { return &Responder{c: c, reasons: map[Monitor]string{}} }
 
 // Run acts on the findings of monitor, until ctx is done. Each monitor needs a call of its own, because both a check
 // and an action may block: a leader must step down even while a hook hangs, or a rollback waits for the record.
@@ -88,6 +95,7 @@ func (r *Responder) Run(ctx context.Context, monitor Monitor) {
 			return
 		}
 
+		r.shareClients(monitor, whyAside(found))
 		outcome := r.carryOut(ctx, found)
 		if found.Then != nil {
 			found.Then(ctx, outcome)
@@ -95,7 +103,7 @@ func (r *Responder) Run(ctx context.Context, monitor Monitor) {
 	}
 }
 
-// carryOut takes the action that follows from found.
+// carryOut gives up the leadership or rolls back, if that follows from found.
 func (r *Responder) carryOut(ctx context.Context, found Finding) Outcome {
 	action := found.Action()
 	leavesRole := action == consequence.StepAside || action == consequence.RollBack

@@ -42,6 +42,18 @@ func (t *trial) Prolong(minHealthy time.Duration) {
 	}
 }
 
+// DiscountHealth keeps the time up to now from counting as healthy, because the binary has no clients. Its Ready hook may
+// pass only for that reason.
+func (t *trial) DiscountHealth() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if !t.healthySince.IsZero() {
+		t.healthySince = time.Now()
+		t.outagesAtHealthy = t.outages.total(t.healthySince)
+	}
+}
+
 // keepCount reports whether this start must still count toward the limit of failed starts although it has survived
 // StartTime. That is the case once canary analysis has prolonged the trial; otherwise a binary that crashes every few
 // minutes would be neither accepted nor rolled back.

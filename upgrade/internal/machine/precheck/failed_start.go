@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -66,6 +67,8 @@ func (p Machine) suggestHandOver(ctx context.Context, f finding) finding {
 		f.Seen += "; obstacles to a hand-over: " + strings.Join(obstacles, "; ")
 		return f
 	}
-	f.Fix.Text += " Or set HandOver, if two processes of the server may run at once: no obstacle was detected."
+	f.Fix.Text += fmt.Sprintf(" Or set HandOver, if two processes of the server may run at once: no obstacle was "+
+		"detected. A failed start then costs no outage, and a release that fails its requests about 2s instead of %ds.",
+		limits.MinStreakSeconds)
 	return f
 }

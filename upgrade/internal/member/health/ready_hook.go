@@ -59,11 +59,21 @@ func (m *Monitor) Ready(ctx context.Context) error { return m.ReadyWithin(ctx, l
 // ReadyWithin is like Ready, but waits at most limit. If the hook takes longer, its last result is returned, unless
 // that is older than limits.ReadyTimeout.
 func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
+	return m.ready(ctx, limit, MaxAge)
+}
+
+// ReadyAnew is like ReadyWithin, but calls the hook even if there is a recent result.
+func (m *Monitor) ReadyAnew(ctx context.Context, limit time.Duration) error {
+	return m.ready(ctx, limit, 0)
+}
+
+// ready implements ReadyWithin, for results that are cached for maxAge.
+func (m *Monitor) ready(ctx context.Context, limit, maxAge time.Duration) error {
 	if err := m.c.Life.Running(); err != nil || m.c.Ready == nil {
 		return err // nil if the engine is running: without a Ready hook, that is enough to be ready
 	}
 
-	call := m.sharedCall(ctx)
+	call := m.sharedCall(ctx, maxAge)
 	select {
 	case <-call.done:
 		return call.err
@@ -88,14 +98,14 @@ func (m *Monitor) Failing(ctx context.Context) bool {
 	return err != nil && m.c.Life.Running() == nil && !errors.Is(err, ErrTimedOut)
 }
 
-// sharedCall returns the call of the Ready hook that is in progress or was completed within MaxAge, and otherwise
+// sharedCall returns the call of the Ready hook that is in progress or was completed within maxAge, and otherwise
 // starts one.
-func (m *Monitor) sharedCall(ctx context.Context) *call {
+func (m *Monitor) sharedCall(ctx context.Context, maxAge time.Duration) *call {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	inProgress := m.current != m.returned
-	recent := m.returned != nil && time.Since(m.returned.at) < MaxAge
+	recent := m.returned != nil && time.Since(m.returned.at) < maxAge
 	if inProgress || recent {
 		return m.current
 	}

@@ -144,7 +144,7 @@ func waiveIfOutdated(v *decide.View, skip []string) []string {
 // this member's report, and the individual checks.
 func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run string,
 	rel archive.Verified) (runstate.Checked, []api.Check) {
-	result := runstate.Checked{Run: run, Traffic: c.Canary.HasTraffic()}
+	result := runstate.Checked{Run: run, Traffic: c.Canary.HasTraffic(), RolePaths: c.Canary.RolePaths()}
 	if !rel.IsZero() {
 		result.Target = string(c.Trust.BinaryIn(rel.Release()).Digest)
 	}

@@ -133,7 +133,13 @@ func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *trac
 	isCanary := own != nil && own.Canary
 	until, awaits = t.Canary.Hold(isCanary, deadline)
 
-	// If it does not, and MinHealthy has passed, the replica check comes last, and may need time of its own.
+	// A binary that has stepped aside must first serve again.
+	if servedAt, aside := t.c.Responder.Hold(t.c.Limits.MinHealthy); aside != "" || servedAt.After(until) {
+		until = servedAt
+		awaits = aside
+	}
+
+	// If neither needs time, and MinHealthy has passed, the replica check comes last, and may need time of its own.
 	if until.IsZero() && soaked {
 		// The replica check treats a binary without a turn like a canary.
 		var warning string

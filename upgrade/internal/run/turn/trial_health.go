@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
+	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/response"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
@@ -27,7 +28,8 @@ type TrialConfig struct {
 	Watched func() bool // reports whether a watchdog is to watch the next process
 	Confirm func()      // restart.Method.Confirm; may be nil
 
-	Sockets socketcontrol.Control // restart.Method.Control; may be nil
+	Sockets   socketcontrol.Control // restart.Method.Control; may be nil
+	Responder *response.Responder
 
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error // restart.Method.Lend
 }
@@ -123,6 +125,8 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 		Run:        v.Run,
 		Leads:      v.Leads() && !v.Standalone(),
 		Standalone: v.Standalone(),
+
+		FailingOnOthers: v.FailingOnOthers(),
 	})
 	t.Integrity.Observe(ctx, v)
 

@@ -269,6 +269,10 @@ func (v *View) grantTo(run *runstate.Run, member string, wentEarlier, total int)
 		v.noteGrant(&run.Fleet, v.runningVersion(member))
 	}
 
+	if len(run.Turns) == 0 { // once for each wave
+		run.RolePaths = v.rolePaths()
+	}
+
 	position := wentEarlier + 1
 	othersFollow := position < total
 	canary := othersFollow && v.Run.Kind != tracking.KindRollback && v.isCanary(*run)

@@ -17,6 +17,7 @@ const (
 	Latency     = "latency"
 	Content     = "content"
 	Port        = "port"
+	Health      = "health"
 	Heap        = "heap"
 	Goroutines  = "goroutines"
 	Descriptors = "descriptors"

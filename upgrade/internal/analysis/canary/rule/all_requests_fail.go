@@ -15,8 +15,12 @@ func (j *Judge) judgeTotal() Finding {
 	}
 
 	found := j.total.judge(j.now, j.onsetEnd(), j.base.Total, "has not served any request successfully")
-	mostTried := j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) })
-	return found.withRoute(mostTried)
+	return found.withRoute(j.mostTried())
+}
+
+// mostTried returns the route with the most requests since its last success, or nil.
+func (j *Judge) mostTried() *route {
+	return j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) })
 }
 
 // rejectionsShowFault reports whether a binary that only rejects requests (such as with 404) counts as a total failure.

@@ -22,6 +22,9 @@ type Baseline struct {
 	Dropped Profile `json:"tls"`  // a connection that fails before its first request is a request
 	Port    Profile `json:"port"` // every second is a request, and Slowest is the longest time without one
 
+	Health  map[string]HealthPath `json:"health,omitempty"`  // by path
+	Failing []string              `json:"failing,omitempty"` // see FailingRoutes.Keys
+
 	Entries Profile `json:"entries,omitzero"` // replicated log entries; an error from Apply is a failure
 
 	Served  traffic.Protocol `json:"served,omitempty"`
@@ -65,11 +68,13 @@ func Decode(data []byte) (_ Baseline, found bool) {
 // would be taken for a regression.
 func (b Baseline) Outdated() bool { return b.outdated }
 
-// Encode returns b as JSON of at most limit bytes, which must suffice for a Baseline without routes. As far as needed,
-// it omits habits, then profiles, and then names, each time beginning with the least used route. A route that has only
+// Encode returns b for the next leader, as JSON of at most limit bytes, which must suffice for a Baseline without routes.
+// As far as needed, it omits habits, then profiles, and then names, each time beginning with the least used route. A route that has only
 // its name is not judged, but its requests are not mistaken for those of another.
 func (b Baseline) Encode(limit int) []byte {
 	b.Routes = maps.Clone(b.Routes)
+	b.Health = nil // a leader is not judged by these
+	b.Failing = nil
 
 	use := func(name string) float32 { return b.Routes[name].Recent + b.Routes[name].Open }
 	leastUsedFirst := b.Watched()
@@ -140,6 +145,12 @@ func (b Baseline) Patience() time.Duration {
 	successes := min(b.Total.Recent+b.Total.Open, 1e3)
 	rounded := time.Duration(successes + 0.5)
 	return min(limits.WaitPerSuccess*rounded, limits.MaxTrafficWait)
+}
+
+// successRate estimates the successes per second of the usable route p, over the same time as pace.
+func (b Baseline) successRate(p Profile) float64 {
+	perServedSecond := p.Good / (p.Seconds - p.FailedSeconds)
+	return b.pace(p) * float64(perServedSecond)
 }
 
 // pace estimates the share of all seconds in which the binary served the usable route p, up to its last request on any

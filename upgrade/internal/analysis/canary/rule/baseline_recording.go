@@ -15,12 +15,15 @@ type History struct {
 	b      Baseline
 	age    int  // seconds since the binary became ready
 	warmed bool // it has had a success since
+
+	failing FailingRoutes
 }
 
 // Resume returns a History that continues b. A binary that was restored by a rollback starts with it, so that the next
 // attempt is judged even if it follows at once.
 func Resume(b Baseline) History {
 	b.Routes = maps.Clone(b.Routes)
+	b.Health = maps.Clone(b.Health)
 	b.Led = false
 	b.outdated = false
 	return History{b: b, warmed: true}
@@ -30,6 +33,8 @@ func Resume(b Baseline) History {
 func (h *History) Baseline() Baseline {
 	b := h.b
 	b.Routes = maps.Clone(b.Routes)
+	b.Health = maps.Clone(b.Health)
+	b.Failing = h.failing.Keys()
 	return b
 }
 
@@ -41,6 +46,8 @@ func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merge
 	if ready {
 		h.age++
 		h.addConnections(s)
+		h.addHealthChecks(s.Health)
+		h.failing.Add(s)
 	}
 	hasNewRoutes := h.addNewRoutes(s, ready)
 

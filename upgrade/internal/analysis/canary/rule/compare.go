@@ -20,19 +20,25 @@ type Judge struct {
 	// whose other routes, content and speed the binary need not have.
 	OnlyOutages bool
 
+	// Standby is set while the old process of a hand-over would take the clients if the binary stepped aside.
+	Standby bool
+
 	base     Baseline
 	routes   []*route // the usable ones
 	accepted []string // see Accept
 
 	suspectsOutage bool // see Suspect
 
-	now                        int  // seconds since the binary became ready
+	now                        int  // seconds since the binary became ready, without the time aside
 	firstRequest, firstSuccess int  // the second of each, on any of routes; 0 before
 	servedAt                   int  // when Served became true
 	reached                    bool // a request has reached the application
 	degradedAt                 int  // the last second with that verdict or a worse one; 0 if there was none
 
+	asideLeft, secondsAside int // the time for which the standby has the clients: from now on, and so far
+
 	total, dropped, port failureStreak
+	health               []*healthCheck
 
 	current, suspect window // suspect is the sum since the error score was last zero
 	windows          int
@@ -47,7 +53,7 @@ type Judge struct {
 // New returns a Judge that compares a new binary with b, the previous binary's traffic. It judges only the routes that
 // mostly succeeded in b, and weights each by its share of the successes or open streams.
 func New(b Baseline) *Judge {
-	j := &Judge{base: b}
+	j := &Judge{base: b, health: newHealthChecks(b)}
 	j.base.Port.Streak = 0 // ignore the gap that the drain caused
 
 	var allSuccesses, allStreams float32
@@ -88,6 +94,7 @@ func (r *route) inheritOutage(total Profile) {
 // Skip advances the clock by a second in which failures prove nothing, for example because the binary is not ready. It
 // forgets the consecutive failures so far, unless the binary was recently degraded.
 func (j *Judge) Skip() {
+	j.asideLeft = 0
 	if j.recentlyDegraded() {
 		j.now++
 		j.degradedAt++ // the skipped second does not count toward a recovery
@@ -102,23 +109,34 @@ func (j *Judge) Skip() {
 	j.total.clear()
 	j.dropped.clear()
 	j.port.clear()
+	for _, check := range j.health {
+		check.answers.clear()
+	}
 }
 
 // Add compares one more second of traffic with the baseline. s must be counted by the routes of Baseline.Watched. Add
 // returns the current finding, and the sum over the judged routes. While the application is still starting, the verdict
 // is at most Doubt.
 func (j *Judge) Add(s traffic.Sample, starting bool) (Finding, traffic.Counts) {
-	j.now++
-	warmingUp := starting || j.now <= limits.WarmUpFactor*j.base.WarmUp
+	wasAside := j.Aside()
+	if wasAside {
+		j.secondsAside++
+	} else {
+		j.now++
+	}
+	warmingUp := starting || j.age() <= limits.WarmUpFactor*j.base.WarmUp
 
 	sum := j.count(s, warmingUp)
-	if !warmingUp {
+	if !warmingUp && !wasAside {
 		j.scoreWindow()
 	}
 
-	found := j.judgeAll(s)
+	found := j.judgeTries(warmingUp).Worse(j.judgeAll(s))
 	if warmingUp {
 		found = found.atMost(Doubt)
+	}
+	if j.Aside() && found.Verdict != Failed {
+		found = Finding{Verdict: Doubt} // an alarm would end the trial, and dismiss the standby
 	}
 
 	if found.Verdict >= Degraded {
@@ -128,6 +146,9 @@ func (j *Judge) Add(s traffic.Sample, starting bool) (Finding, traffic.Counts) {
 	}
 	return found, sum
 }
+
+// age returns the seconds since the binary became ready.
+func (j *Judge) age() int { return j.now + j.secondsAside }
 
 // judgeAll returns the worst finding after the sample s was counted.
 func (j *Judge) judgeAll(s traffic.Sample) Finding {
@@ -141,6 +162,7 @@ func (j *Judge) judgeAll(s traffic.Sample) Finding {
 
 	worst = worst.Worse(j.judgeSuspectedOutage())
 	worst = worst.Worse(j.Label(j.judgePort(s), finding.Port))
+	worst = worst.Worse(j.judgeHealthPaths(s))
 	worst = worst.Worse(j.judgeErrors())
 	worst = worst.Worse(j.Label(j.latency.finding(), finding.Latency))
 	worst = worst.Worse(j.judgeChanges())

@@ -41,6 +41,9 @@
 //	wait_for_traffic.go    when a trial has enough evidence
 //	judge_routes.go        routes that only fail
 //	all_requests_fail.go   a binary that serves no request successfully
+//	second_try.go          stepping aside beside a standby
+//	health_paths.go        health paths that fail
+//	without_baseline.go    routes that only fail, if the previous binary had no traffic
 //	port_unreachable.go    clients that cannot reach the application
 //	stream_reconnects.go   streams whose clients fail to reconnect
 //	added_routes.go        routes that the target of a rollback may lack

@@ -38,7 +38,7 @@ func (r *route) add(now int, c traffic.Counts) {
 // warmingUp reports whether failures on r are still excused: it has had no success yet, and the previous binary also
 // needed time after its start to serve it. The new binary gets limits.WarmUpFactor times as long.
 func (j *Judge) warmingUp(r *route) bool {
-	return r.successes.lastGood == 0 && j.now <= limits.WarmUpFactor*r.old.WarmUp
+	return r.successes.lastGood == 0 && j.age() <= limits.WarmUpFactor*r.old.WarmUp
 }
 
 // worst returns the route for which harm, such as its number of extra failures, is greatest, so that a finding can name

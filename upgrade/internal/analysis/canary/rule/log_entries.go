@@ -14,8 +14,11 @@ func (h *History) AddEntries(c traffic.Counts) { h.b.Entries.add(c) }
 func (h *History) ExcuseRejections() { h.b.Entries.Failed = h.b.Entries.Ended }
 
 // ForgetClients discards the measurements of client traffic and resource use when a leader becomes a follower, whose
-// load differs. It keeps the results of applying log entries, which are the same in both roles.
-func (h *History) ForgetClients() { *h = History{b: Baseline{Entries: h.b.Entries}} }
+// load differs. It keeps the results of applying log entries, which are the same in both roles, and the routes
+// that fail even on a leader.
+func (h *History) ForgetClients() {
+	*h = History{b: Baseline{Entries: h.b.Entries}, failing: h.failing}
+}
 
 // An entryJudge compares the results of Apply with those of the previous binary. Every second with an entry is a
 // window, because each rejected entry may be a lost write.

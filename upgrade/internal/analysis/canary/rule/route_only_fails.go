@@ -17,6 +17,10 @@ type failureStreak struct {
 	failedSeconds int
 	counts        traffic.Counts
 	conclusive    bool // once set, only a success ends the streak
+
+	// See second_try.go.
+	try                     try
+	failedOnce, failedTwice bool
 }
 
 // add updates the streak, a route's consecutive failures, with the counts of the second now. A success ends it, and
@@ -33,9 +37,11 @@ func (s *failureStreak) add(now int, c traffic.Counts, expiry int) {
 		s.failedSeconds++
 		s.last = now
 		s.counts.Add(c)
+		s.try.add(c)
 
 	case now-s.last < expiry || s.conclusive:
 		s.counts.Add(c) // requests of earlier seconds may have ended
+		s.try.add(c)
 
 	default:
 		s.clear()

@@ -215,6 +215,43 @@ func TestSimulatedGoodReleases(t *testing.T) {
 	}
 }
 
+// Stepping aside must not cost good releases. Each meets the same world with a standby and without one.
+func TestSimulatedGoodReleasesBesideAStandby(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	t.Parallel()
+	n := sampleSize(t, 1100, 20_000)
+
+	for i, rate := range []float64{0.3, 1, 10, 100} {
+		newServer := func(trial int) *server {
+			random := rand.New(rand.NewPCG(uint64(trial), uint64(i)))
+			return newWorld(random, rate).restartAt(0, 120)
+		}
+
+		var alone, beside, steppedAside int
+		for trial := range n {
+			if verdict, _ := newServer(trial).trial(plainTrial); verdict == Failed {
+				alone++
+			}
+
+			server := newServer(trial).besideStandby()
+			if verdict, _ := server.trial(plainTrial); verdict == Failed {
+				beside++
+			}
+			if server.judge.secondsAside > 0 {
+				steppedAside++
+			}
+		}
+
+		t.Logf("%v/s: of %d trials %d rolled back without a standby, and %d beside one; %d stepped aside",
+			rate, n, alone, beside, steppedAside)
+
+		const chance = 1 // the two draw different requests once one has stepped aside
+		if beside > alone+chance {
+			t.Errorf("%v/s: %d rollbacks beside a standby, want no more than the %d without one", rate, beside, alone)
+		}
+	}
+}
+
 // fleetRun simulates a good release on 1,000 members in waves of 1 and then 50, with the allowance of package decide.
 // It reports whether the run fails, and how many members have rolled back.
 func fleetRun(w *world) (fails bool, rolledBack int) {
