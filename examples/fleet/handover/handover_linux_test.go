@@ -266,6 +266,24 @@ func TestOneWriter(t *testing.T) {
 	}
 }
 
+// The new process stays the member of the fleet while the old one has its clients.
+func TestMemberOfAFleetStepsAside(t *testing.T) {
+	tiertest.Need(t, tiertest.CI)
+	s := begin(t, "fleet", "long-trial", "relapse-"+v1)
+	old := s.open(v0)
+	s.beginTrial(v1)
+	s.Await("the status says who serves", func() bool {
+		members := s.status().Members
+		return len(members) == 1 && len(members[0].Old) == 1 && members[0].Old[0].Because == "is no longer ready"
+	})
+	s.awaitServing(v0)
+
+	s.remove("relapse-" + v1)
+	s.Await("the run has finished", func() bool { return s.status().Status == "finished" })
+	s.open(v1)
+	s.alive(old)
+}
+
 // An old process that hangs through the trial still shows, delays no rollback, and ends with the server.
 func TestFrozenOldProcess(t *testing.T) {
 	s := begin(t, "unready-"+v1)

@@ -1,6 +1,8 @@
 package downtime
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"flag"
 	"fmt"
 	"io"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -49,7 +52,10 @@ var build = sync.OnceValues(func() (*linktest.Binary, error) {
 })
 
 // An app is one installation of the previous version.
-type app struct{ *servertest.Server }
+type app struct {
+	*servertest.Server
+	tls *tls.Config // of its clients, or nil
+}
 
 // start starts the previous version, in a parallel test.
 func start(t *testing.T, env ...string) app {
@@ -62,7 +68,7 @@ func start(t *testing.T, env ...string) app {
 
 // install does not start the server. Later entries of env override earlier ones.
 func install(t testing.TB, env ...string) app {
-	s := app{servertest.New(t)}
+	s := app{Server: servertest.New(t)}
 	binary, err := build()
 	s.Must(err)
 	s.Must(binary.Write(s.Path("app"), map[string]string{"main.version": previous}))
@@ -74,6 +80,24 @@ func install(t testing.TB, env ...string) app {
 	s.Tool = tool
 	s.Env = append([]string{"MIN_HEALTHY=100ms", "ADDR=" + s.Addr}, env...)
 	return s
+}
+
+// useTLS makes a server that has not been launched serve HTTPS.
+func (s *app) useTLS(t *testing.T) {
+	authority := certtest.NewAuthority(t, time.Hour)
+	files := certtest.FilesIn(s.Dir)
+	authority.Issue(files)
+	s.Env = append(s.Env, "CERT="+files.Cert, "KEY="+files.Key)
+
+	s.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
+	s.tls.RootCAs.AppendCertsFromPEM(authority.PEM())
+}
+
+func (s app) url(path string) string {
+	if s.tls != nil {
+		return "https://" + s.Addr + path
+	}
+	return "http://" + s.Addr + path
 }
 
 func (s app) launch() {
@@ -88,10 +112,15 @@ func (s app) set(state string) (unset func()) {
 	return func() { s.Must(os.Remove(s.Path(state))) }
 }
 
-// get fails unless the server answers with status 200. Its patience is less than a drain that waits in vain.
+// get requests path on a new connection.
 func (s app) get(path string) (string, error) {
-	client := http.Client{Timeout: 9 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Get("http://" + s.Addr + path)
+	return get(&http.Transport{DisableKeepAlives: true, TLSClientConfig: s.tls}, s.url(path))
+}
+
+// get fails unless the server answers with status 200. Its patience is less than a drain that waits in vain.
+func get(transport http.RoundTripper, url string) (string, error) {
+	client := http.Client{Timeout: 9 * time.Second, Transport: transport}
+	resp, err := client.Get(url)
 	if err != nil {
 		return "", err
 	}

@@ -30,6 +30,9 @@ func TestCheckStatesTheCostOfAFailedStart(t *testing.T) {
 			if strings.Contains(out, setHandOver) != c.suggestsOther {
 				t.Errorf("want %q only if %v: %s", setHandOver, c.suggestsOther, out)
 			}
+			if c.suggestsOther && !strings.Contains(out, "fails its requests about 2s instead of 15s") {
+				t.Errorf("the suggestion lacks the cost of failing requests: %s", out)
+			}
 		})
 	}
 }

@@ -222,18 +222,37 @@ func TestRollbackDoesNotWaitForATransfer(t *testing.T) {
 // the test.
 func startWithClients(t *testing.T, env ...string) app {
 	s := start(t, slices.Concat(env, endlessDrain, []string{"MIN_HEALTHY=5s"})...)
-	var answered atomic.Int64
+	s.attractClients(func() (string, error) { return s.get("/page") })
+	return s
+}
+
+// An audience counts the results of its requests.
+type audience struct {
+	answered, failed atomic.Int64
+	recovered        atomic.Bool // the previous version has answered a request that began after a failure
+}
+
+// attractClients calls request 20 times a second, without waiting for it. It returns once there is a baseline.
+func (s app) attractClients(request func() (version string, err error)) *audience {
+	var a audience
 	s.StartTraffic(func() error {
 		time.Sleep(50 * time.Millisecond)
 		go func() {
-			if _, err := s.get("/page"); err == nil {
-				answered.Add(1)
+			afterFailure := a.failed.Load() > 0
+			version, err := request()
+			if err != nil {
+				a.failed.Add(1)
+				return
+			}
+			a.answered.Add(1)
+			if afterFailure && version == previous {
+				a.recovered.Store(true)
 			}
 		}()
 		return nil
 	})
-	s.Await("there is a baseline", func() bool { return answered.Load() >= 200 })
-	return s
+	s.Await("there is a baseline", func() bool { return a.answered.Load() >= 200 })
+	return &a
 }
 
 func TestRollbackAfterAHangDoesNotWait(t *testing.T) {

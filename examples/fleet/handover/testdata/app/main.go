@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
@@ -41,17 +42,21 @@ func main() {
 	if exists("exec") {
 		handOver = nil
 	}
+	var readyCalls atomic.Int64
 	engine := upgrade.Config{
 		MinHealthy: 200 * time.Millisecond, StopTimeout: 5 * time.Minute,
 		Notify:    func(_ context.Context, n upgrade.Notice) error { return event("notice " + n.Type + " " + n.Text) },
 		Committed: func(context.Context) error { return event("committed") },
 		Stop:      func(context.Context) error { return event("stop hook") },
 		Ready: func(context.Context) error {
-			if exists("unready-" + version) {
+			if readyCalls.Add(1) > 3 && exists("relapse-"+version) || exists("unready-"+version) {
 				return errors.New("not ready")
 			}
 			return nil
 		},
+	}
+	if exists("long-trial") {
+		engine.MinHealthy = 10 * time.Second
 	}
 	if exists("bake") {
 		engine.BakeTime = time.Hour

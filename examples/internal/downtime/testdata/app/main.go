@@ -60,6 +60,10 @@ func main() {
 	if os.Getenv("SHUTDOWN_IN_STOP") != "" {
 		self.Upgrade.Stop = srv.Shutdown
 	}
+	if cert := os.Getenv("CERT"); cert != "" {
+		must(self.ListenAndServeTLS(srv, cert, os.Getenv("KEY")))
+		return
+	}
 	must(self.ListenAndServe(srv))
 }
 
@@ -71,6 +75,9 @@ func configure(self *httpserver.Server) {
 	self.Restart.DrainBound = duration("DRAIN_BOUND")
 	self.Restart.CutRequests = os.Getenv("CUT_REQUESTS") != ""
 	self.Health = os.Getenv("HEALTH")
+	if os.Getenv("API") != "" {
+		self.Admin = func(*http.Request) error { return nil }
+	}
 
 	if mode := os.Getenv("HAND_OVER"); mode != "" {
 		self.HandOver = &restart.HandOverConfig{ReadyTimeout: duration("READY_TIMEOUT")}
@@ -84,11 +91,22 @@ func configure(self *httpserver.Server) {
 	var serving atomic.Bool
 	self.Serving = func() error {
 		serving.Store(true)
+		if self.HandOver != nil {
+			os.Symlink(fmt.Sprint(os.Getpid()), version+".pid") // fails for all but the first process of a version
+		}
 		return nil
 	}
 	started := time.Now()
 	coldAtStart := is("starts cold")
-	self.Upgrade.Ready = func(context.Context) error {
+	var calls atomic.Int64
+	self.Upgrade.Ready = func(ctx context.Context) error {
+		if calls.Add(1) == 4 && is("turns cold") {
+			must(os.Rename(version+" turns cold", version+" is cold"))
+		}
+		if is("migrates") {
+			must(self.Started.NoWayBack(ctx))
+		}
+
 		switch {
 		case is("is cold"), coldAtStart && is("starts cold"):
 			return fmt.Errorf("the cache is cold after %v", time.Since(started).Truncate(10*time.Second))
@@ -122,8 +140,12 @@ func routes(self *httpserver.Server) http.Handler {
 	coldAtStart := is("starts cold")
 	mux := http.NewServeMux()
 	mux.HandleFunc("/ping", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, identity()) })
+	var pages atomic.Int64
 	mux.HandleFunc("/page", func(w http.ResponseWriter, _ *http.Request) {
 		switch {
+		case is("learns from failures") && pages.Add(1) <= 100:
+			self.Started.StillStarting()
+			w.WriteHeader(http.StatusServiceUnavailable)
 		case is("is cold"), coldAtStart && is("starts cold"), is("fails"):
 			w.WriteHeader(http.StatusServiceUnavailable)
 		case is("hangs"):
