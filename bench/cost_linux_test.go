@@ -56,12 +56,14 @@ type costCase struct {
 var costCases = []costCase{
 	{name: "hangs at start", behaviour: "hangs-at-start", want: rolledBack},
 	{name: "never ready", behaviour: "never-ready", want: rolledBack},
+	{name: "ready at first, then not", behaviour: "relapses", want: rolledBack},
 	{name: "requests hang", behaviour: "requests-hang", want: rolledBack},
 	{name: "answers 500", behaviour: "answers-500", want: rolledBack},
 	{name: "panics at start", behaviour: "panics-at-start", want: rolledBack},
 	{name: "good, beside a download", behaviour: "healthy", beside: downloadSlowly, want: installed},
 	{name: "good, beside an event stream", behaviour: "healthy", beside: followEvents, want: installed},
 	{name: "good, warms up for 6 s", behaviour: "warms-up", want: installed},
+	{name: "good, with an undeclared warm-up of 8 s", behaviour: "starts-cold", want: installed},
 }
 
 // A costRow holds the results of one case. A result is nil if the upgrade did not end as it must.

@@ -26,6 +26,8 @@ import (
 const (
 	healthy       = "healthy"
 	warmsUp       = "warms-up"
+	startsCold    = "starts-cold"
+	relapses      = "relapses"
 	panicsAtStart = "panics-at-start"
 	hangsAtStart  = "hangs-at-start"
 	neverReady    = "never-ready"
@@ -36,6 +38,8 @@ const (
 const (
 	firstVersion  = "1.0.0"
 	warmUpTime    = 6 * time.Second
+	coldTime      = 8 * time.Second // of startsCold, whose Ready hook passes
+	readyTime     = 4 * time.Second // of relapses
 	eventInterval = 500 * time.Millisecond
 
 	// forever is longer than any run of the benchmark.
@@ -87,6 +91,10 @@ func (a *application) ready(context.Context) error {
 		return errors.New("this release is never ready")
 	}
 
+	if a.behaviour == relapses && time.Since(a.started) > readyTime {
+		return errors.New("this release is no longer ready")
+	}
+
 	warmingUp := a.behaviour == warmsUp && time.Since(a.started) < warmUpTime
 	if warmingUp {
 		return errors.New("this release is still warming up")
@@ -97,6 +105,11 @@ func (a *application) ready(context.Context) error {
 func (a *application) serveVersion(w http.ResponseWriter, r *http.Request) {
 	if err := a.ready(r.Context()); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+
+	if a.behaviour == startsCold && time.Since(a.started) < coldTime {
+		http.Error(w, "this release is still cold", http.StatusInternalServerError)
 		return
 	}
 
