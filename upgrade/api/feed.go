@@ -83,7 +83,7 @@ type FeedPolicy struct {
 	Wariness *float64 `json:"wariness,omitempty"`
 
 	// RetryRolledBack allows two more automatic attempts, a day apart, to install a release that was rolled back
-	// automatically. Otherwise the release gets them only if the previous binary failed in the same way.
+	// automatically. Otherwise the release gets them only if an outage may have caused its failure.
 	RetryRolledBack bool `json:"retry_rolled_back,omitempty"`
 
 	// By names the operator who set the policy.

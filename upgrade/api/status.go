@@ -271,8 +271,9 @@ type StatusRun struct {
 	// upgraded again (the check "next-upgrade"). A retry has to skip that check.
 	FailedNextUpgrade bool `json:"failed_next_upgrade,omitempty"`
 
-	// Excused is true if FailedMember has rolled this release back, but the previous binary has failed in the same way,
-	// as in an outage of a fleet's database. A retry does not have to skip the check "failed-before".
+	// Excused is true if FailedMember has rolled this release back, but an outage may have been the cause: the
+	// previous binary has failed in the same way, or other members of a fleet have accepted a release that could not
+	// reach the database there. A retry does not have to skip the check "failed-before".
 	Excused bool `json:"excused,omitempty"`
 }
 

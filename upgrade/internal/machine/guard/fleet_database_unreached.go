@@ -78,6 +78,11 @@ func (s *Started) noteIsolation() {
 func (s *Started) excuseIsolation() {
 	_ = s.Journal.Note(func(j *journal.Journal) {
 		j.Excused = true
-		j.Fleet.Suspect = journal.FailedBinary{Program: j.New, Version: j.NewVersion, Why: whyIsolated}
+		j.Fleet.Suspect = journal.FailedBinary{
+			Program: j.New,
+			Version: j.NewVersion,
+			Why:     whyIsolated,
+			Cause:   journal.CauseIsolated,
+		}
 	})
 }

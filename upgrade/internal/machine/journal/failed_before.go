@@ -14,6 +14,9 @@ type FailedBinary struct {
 	Cause   Cause          `json:"cause,omitempty"`
 }
 
+// CauseIsolated is the cause of a FailedBinary that never reached its fleet's database during its trial.
+const CauseIsolated Cause = "isolated"
+
 // maxFailed limits the length of Journal.Failed.
 const maxFailed = 8
 
@@ -22,6 +25,16 @@ const maxFailed = 8
 func (j *Journal) Blame(failed FailedBinary) {
 	others := j.failedExcept(failed.Program)
 	j.Failed = append(lastN(others, maxFailed-1), failed)
+}
+
+// BlamedForIsolation returns the version of the last automatic rollback if it is blamed for never reaching its fleet's
+// database, and otherwise "".
+func (j *Journal) BlamedForIsolation() string {
+	version := j.Setback.Version
+	if j.Setback.Excused || !slices.Contains(j.FailedWith(CauseIsolated), version) {
+		return ""
+	}
+	return version
 }
 
 // failedExcept returns a copy of j.Failed without the entry for binary.

@@ -34,7 +34,8 @@ type Fleet struct {
 	// Waited is set while a start tries to catch up before the application runs. The next start does not try.
 	Waited bool `json:"waited,omitempty"`
 
-	// Suspect was rolled back because it never used the record. It is blamed if the previous binary does so at once.
+	// Suspect was rolled back because it never used the record. It is blamed if the previous binary does so at once,
+	// and stays so until other members accept the release.
 	Suspect FailedBinary `json:"suspect,omitzero"`
 
 	// Rev is the revision of the run when this member last saw the fleet in the state Seen. A lower revision in the

@@ -29,8 +29,8 @@
 //
 // # Retries
 //
-// A release is normally tried once. It is retried if a member has excused it, because the previous binary failed in the
-// same way, or if it was rolled back automatically and the policy allows retries. Any action of an operator against the
+// A release is normally tried once. It is retried if a member has excused it, because an outage may have caused the
+// failure, or if it was rolled back automatically and the policy allows retries. Any action of an operator against the
 // release prevents retries, as does a local rollback that its member does not report as automatic. The leader stores
 // the runs and the cause before it retries, because the history is bounded and members get replaced. A retry is the
 // only automatic run that skips a check: failed-before.

@@ -20,7 +20,7 @@ type cause int
 const (
 	runFailed  cause = 1
 	rolledBack cause = 2 // rolled back automatically
-	excused    cause = 3 // rolled back, but the previous binary failed in the same way
+	excused    cause = 3 // rolled back, but an outage may have caused the failure
 	byOperator cause = 4 // an operator intervened, or the origin of a rollback is unknown
 )
 
@@ -128,7 +128,7 @@ func (x *facts) predatesRollback(j *job) bool {
 
 // addLocalRollbacks adds the versions that a member has rolled back on its own machine to x.attempts, which determines
 // what is retried. Only the rollback in r.Setback is known to be automatic. The others count as an operator's, and
-// prevent a retry. Excused means that the previous binary failed in the same way.
+// prevent a retry. Excused means that an outage may have caused the failure.
 func (x *facts) addLocalRollbacks(r peerapi.Report) {
 	b := r.Setback
 	for _, version := range r.Failed {
@@ -144,7 +144,7 @@ func (x *facts) addLocalRollbacks(r peerapi.Report) {
 }
 
 // mayRetry reports whether version was rolled back, and gets another automatic attempt. It does if attempts remain, and
-// either the previous binary failed in the same way (excused) or the policy retries automatic rollbacks.
+// either an outage may have caused the failure (excused) or the policy retries automatic rollbacks.
 func (x *facts) mayRetry(version string) bool {
 	a := x.attempts[version]
 	if x.tried[version] == "" || len(a.Runs) >= limits.MaxTries {
@@ -178,7 +178,7 @@ func (x *facts) retryWait(version string) *tracking.Waiting {
 	if !x.mayRetry(version) || !due.After(x.now) {
 		return nil
 	}
-	because := "the previous binary failed in the same way"
+	because := "an outage may have caused the failure"
 	do := "to try it now: latest"
 	if a.Cause != excused {
 		because = "the policy retries rolled-back releases"

@@ -17,7 +17,7 @@ func (m *Member) whyNotRetried(stored *journal.Journal, version string) string {
 	failedIndex := slices.IndexFunc(stored.Failed, func(f journal.FailedBinary) bool { return f.Version == version })
 	markedFailed := failedIndex >= 0
 
-	// A rolled-back release is retried if it was excused: the previous binary failed in the same way.
+	// A rolled-back release is retried if it was excused: an outage may have caused its failure.
 	getsRetry := setback.Version == version && setback.Excused && setback.Repeats+1 < limits.MaxTries
 	switch {
 	case markedFailed && !getsRetry:
@@ -40,6 +40,6 @@ func (m *Member) whyRetryWaits(version string, rolledBackAt time.Time) string {
 		return ""
 	}
 	retryAt := m.started.Clock.Correct(rolledBackAt).Add(limits.RetryGap)
-	return fmt.Sprintf("%s was rolled back here, but the previous binary failed too: it is retried at %s",
+	return fmt.Sprintf("%s was rolled back here, possibly because of an outage: it is retried at %s",
 		version, retryAt.Format(time.RFC3339))
 }

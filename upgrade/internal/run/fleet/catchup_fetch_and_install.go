@@ -89,6 +89,7 @@ func (m *Member) Follow(ctx context.Context, v *decide.View) {
 		m.started.UsedRecord()
 	}
 	m.judgeSuspect(databaseReached)
+	m.excuseIfAcceptedByOthers(v)
 	m.updateJournal(v)
 	m.forgetIntermediateOnArrival(v)
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // Unreachable records that the fleet's record could not be read. A starting member then stops waiting for it.
@@ -39,4 +40,19 @@ func (m *Member) judgeSuspect(reached bool) {
 	if !reached {
 		m.log.Warn("the database is unreachable for this binary too, so the rolled-back release is not marked as failed")
 	}
+}
+
+// excuseIfAcceptedByOthers excuses a release that judgeSuspect has blamed, once other members have accepted it. The
+// release can then use the database, so a network fault that ended with the trial is the likelier cause. The release
+// stays in the journal's list of failures, which limits its retries.
+func (m *Member) excuseIfAcceptedByOthers(v *decide.View) {
+	stored := m.started.Journal.Now()
+	version := stored.BlamedForIsolation()
+	if version == "" || !stored.Idle() || !v.AcceptedInFleet(version) {
+		return
+	}
+
+	_ = m.started.Journal.Note(func(j *journal.Journal) { j.Excuse(version) }) // retried with the next write
+	m.log.Info("other members have accepted the release that could not reach the database here, so it may be retried",
+		"version", version)
 }

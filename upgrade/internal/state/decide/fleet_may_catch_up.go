@@ -51,6 +51,21 @@ func (v *View) ownReleaseInstalledAgain() bool {
 	return v.unfinished(running) && v.Local.Previous != "" && v.retraction(running) == nil
 }
 
+// AcceptedInFleet reports whether version is the fleet's target, or has passed a member's trial in the current run. It
+// needs no reports.
+func (v *View) AcceptedInFleet(version string) bool {
+	if version == v.Run.Fleet.Target.Version {
+		return true
+	}
+	if version != v.Run.Archive.Version {
+		return false
+	}
+
+	// A large wave may have pushed the acceptances out of the transcript. But a second wave needs an accepted canary.
+	completesTurn := func(line tracking.Line) bool { return line.Type == "member.done" }
+	return v.wave().Number > 1 || slices.ContainsFunc(v.Run.Log, completesTurn)
+}
+
 // targetTerms returns the rules of the run that set the fleet's target. Members that install the target version later,
 // outside any run, obey the same rules.
 func (v *View) targetTerms() runstate.Terms {

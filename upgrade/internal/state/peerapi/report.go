@@ -123,7 +123,7 @@ type Setback struct {
 	Version string `json:"version"`
 	// At is the time of the rollback.
 	At time.Time `json:"at"`
-	// Excused reports that the previous binary has failed in the same way, so the release may not be at fault.
+	// Excused reports that an outage may have caused the failure, so the release may not be at fault.
 	Excused bool `json:"excused,omitempty"`
 	// Pending reports that the previous binary is still being monitored for the same failure.
 	Pending bool `json:"pending,omitempty"`
