@@ -110,6 +110,7 @@ func (o *Orchestrator) localReport() peerapi.Report {
 		ProgramPath:     o.started.Program.Path,
 		Setback:         o.bake.Setback(),
 		Observation:     o.bake.Observation(),
+		Vouches:         o.checker.Vouches(),
 		Old:             o.old.Running(),
 		Damaged:         o.integrity.Damaged(),
 		Restore:         o.integrity.Restore(),

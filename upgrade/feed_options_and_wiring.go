@@ -131,6 +131,8 @@ func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower
 		Clock:    o.started.Clock,
 		Disabled: c.disabledBy,
 		Machine:  host + " " + binfile.Place(o.started.Program, ""),
+
+		NoRollback: c.StartLimit < 0,
 	})
 }
 

@@ -123,7 +123,7 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 	}
 
 	readiness := &relapse.Monitor{Started: o.started, Sockets: o.c.Restart.Control, Health: o.health}
-	for _, monitor := range []response.Monitor{o.canary, readiness, o.integrity, o.successor, o.bake} {
+	for _, monitor := range []response.Monitor{o.canary, readiness, o.integrity, o.successor, o.bake, o.feed} {
 		respond := func(ctx context.Context) { o.responder.Run(ctx, monitor) }
 		awaits = append(awaits, runInBackground(ctx, respond))
 	}

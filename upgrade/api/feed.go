@@ -116,6 +116,9 @@ type StatusFeed struct {
 	// Withdrawn is the publisher's reason for withdrawing a version that runs in this cluster, or "" if none is
 	// withdrawn.
 	Withdrawn string `json:"withdrawn,omitempty"`
+	// Rollback says what [AutoInstall] does about that version: it is rolled back if it is under an alarm, unless the
+	// message names an obstacle. Rollback is nil with any other policy, and after a commit.
+	Rollback *tracking.Waiting `json:"rollback,omitempty"`
 	// WithdrawnReleases maps the version of each withdrawn release to the publisher's reason.
 	WithdrawnReleases map[string]string `json:"withdrawn_releases,omitempty"`
 

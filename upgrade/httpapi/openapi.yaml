@@ -1232,6 +1232,7 @@ components:
         cache_age_ns: { type: integer, description: How long a cache had held the feed when it was fetched }
         latest: { type: string, description: Version that the route latest would stage }
         withdrawn: { type: string, description: Why a version that runs was withdrawn }
+        rollback: { $ref: "#/components/schemas/Waiting" } # whether auto install rolls that version back, or why not
         withdrawn_releases: { type: object, additionalProperties: { type: string }, description: Reasons by version }
         problem: { $ref: "#/components/schemas/Waiting" }
         waiting: { $ref: "#/components/schemas/Waiting" }

@@ -299,6 +299,7 @@ func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 	shown.Source = ""
 	shown.Problem = redactWaiting(f.Problem)
 	shown.Waiting = redactWaiting(f.Waiting)
+	shown.Rollback = redactWaiting(f.Rollback)
 	if f.Download != nil {
 		download := *f.Download
 		download.Failed = redactWaiting(download.Failed)

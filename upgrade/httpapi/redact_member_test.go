@@ -36,7 +36,8 @@ func TestReadOnlyCallersSeeNoErrorText(t *testing.T) {
 	cut := &tracking.CutWork{Lines: []tracking.Line{{Type: "member.cut", Text: text}}}
 	status := redactStatus(api.Status{Status: "failed", FinalState: &text, Waiting: wait, ProgramPath: text,
 		Run: &api.StatusRun{Reason: &reason, Message: text, Cut: cut}, Transcript: api.StatusTranscript{Lines: log},
-		Feed: &api.StatusFeed{Source: text, Problem: wait, Waiting: wait, Download: &api.FeedDownload{Failed: wait}},
+		Feed: &api.StatusFeed{Source: text, Problem: wait, Waiting: wait, Rollback: wait,
+			Download: &api.FeedDownload{Failed: wait}},
 		Members: []api.StatusMember{{ID: "m1", Message: &text, Behind: text, Silent: text, Bake: &api.StatusBake{Alarm: text},
 			Data: &api.StatusData{Path: text, Outcome: "replaced", Text: text, Rest: text, Copies: files, Aside: files}}}})
 	failed, _ := redactRun(runstate.Run{Status: "failed", Reason: reason, FinalState: text, LastState: text, Log: log}).Profile()

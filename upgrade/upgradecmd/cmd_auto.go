@@ -28,8 +28,9 @@ the value "default", or add =false to a switch.
 
 Automatic updates never commit, downgrade, ignore a failed check, or replace a
 binary owned by a package manager or container image. After an automatic
-rollback, a release gets two more tries, a day apart, only if the previous
-binary failed in the same way, or with --retry-rolled-back.
+rollback, a release gets two more tries, a day apart, only if an outage may
+have caused its failure, or with --retry-rolled-back. A release that is under
+an alarm and withdrawn by its publisher is rolled back.
 The default bake time is the server's, or 1h. "status" explains delays.`)
 	f := cmd.Flags()
 	f.String("window", "", "maintenance window, such as 'Sat,Sun 02:00 2h Europe/Berlin' (default: any time)")

@@ -83,9 +83,9 @@ var table = []row{
 			"internal/deferred", "internal/certfile"},
 		Others: []string{hclog, cobra}},
 
-	{Package: "upgrade/internal/run/autoupdate/...", Engine: []string{"machine/precheck", "member/events",
-		"member/lifecycle", "member/peer", "member/record", "release/download", "release/feed", "release/window",
-		"state/decide", "state/rollout", "state/situation", "state/peerapi"},
+	{Package: "upgrade/internal/run/autoupdate/...", Engine: []string{"analysis/response", "machine/precheck",
+		"member/events", "member/lifecycle", "member/peer", "member/record", "release/download", "release/feed",
+		"release/window", "state/consequence", "state/decide", "state/rollout", "state/situation", "state/peerapi"},
 		Ours: []string{"archive", "cluster", "tracking", "upgrade/api", "internal/..."}},
 	{Package: "upgrade/internal/run/departure", Engine: []string{"machine/guard", "state/decide", "state/situation"},
 		Ours: []string{"tracking", "upgrade/restart", "internal/..."}},

@@ -1,6 +1,7 @@
 package response
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -26,6 +27,7 @@ type Release struct {
 	Version string
 	Run     string // runstate.Run.Chain of the upgrade that has installed it
 	By      string // the requester of the rollback; see decide.IsAutomatic
+	Target  string // the version to roll back to; "" for the default target
 }
 
 // requestRollback requests a rollback of release on all members.
@@ -59,7 +61,7 @@ func (r *Responder) requestRollback(ctx context.Context, release Release) Outcom
 		return Outcome{Text: why}
 	}
 
-	target := view.RollbackPlan().To
+	target := cmp.Or(release.Target, view.RollbackPlan().To)
 	if why := r.whyNotTarget(&view, answers, release.Version, target); why != "" {
 		return Outcome{Text: why}
 	}
@@ -137,13 +139,16 @@ func rollbackOptions(view *decide.View, release Release, target string) api.Roll
 	return options
 }
 
-// rolledBack reports whether history, the latest run first, has a rollback after the upgrade that installed release.
+// rolledBack reports whether history, the latest run first, has an attempt to roll release back since its installation.
 func rolledBack(history []tracking.Ending, release Release) bool {
 	for _, ending := range history {
 		if ending.Member != "" { // one machine has rolled back, and the others must follow
 			continue
 		}
-		if ending.Kind == tracking.KindRollback {
+
+		// The rollback of a later release may have restored this one, and was no attempt to leave it.
+		undoesLaterRelease := ending.To == release.Version && ending.From != release.Version && ending.ID != release.Run
+		if ending.Kind == tracking.KindRollback && !undoesLaterRelease {
 			return true
 		}
 		if ending.ID == release.Run { // the remaining runs are older than the upgrade

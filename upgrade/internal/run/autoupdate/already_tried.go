@@ -15,13 +15,13 @@ import (
 // collectAttempts fills s.tried and s.attempts with the versions that were tried before and their outcomes, from the
 // record and the members' reports. This keeps a failed or rejected release from being chosen again. It also sets
 // s.lastAuto, from which the daily limit on automatic upgrades counts.
-func (s *survey) collectAttempts(history []tracking.Ending) {
+func (s *survey) collectAttempts() {
 	s.tried = map[string]string{}
 	maps.Copy(s.tried, s.shared.Tried)
 	s.attempts = map[string]attempts{}
 	maps.Copy(s.attempts, s.shared.Attempts)
 
-	for _, ending := range slices.Backward(s.withLatestEnding(history)) { // oldest first
+	for _, ending := range slices.Backward(s.history) { // oldest first
 		s.addEnding(ending)
 	}
 

@@ -35,6 +35,12 @@
 // the runs and the cause before it retries, because the history is bounded and members get replaced. A retry is the
 // only automatic run that skips a check: failed-before.
 //
+// # Dead releases
+//
+// With the policy install, the leader reports a release that is under an alarm and withdrawn to package response, which
+// has it rolled back. The history shows that attempt, so it is made once. A fix goes first, for a limited time. The
+// leader keeps that time only in memory, so a new leader begins it again.
+//
 // No error in this package stops the server. Errors appear in the status instead.
 //
 // # Files
@@ -66,6 +72,8 @@
 //	stage_and_start.go              the leader's steps
 //	checks_that_block.go            the checks that block an automatic update
 //	stop_if_withdrawn.go            stopping an automatic run that the policy or the feed no longer permits
+//	dead_release.go                 whether a withdrawn release under an alarm is rolled back; no I/O
+//	dead_release_monitor.go         reporting such a release to package response, and to the status
 //	notices.go                      notifying the application
 //
 // The tests with complete members are in the directory scenariotest.

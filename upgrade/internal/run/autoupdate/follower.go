@@ -54,6 +54,8 @@ type Config struct {
 	BakeTime time.Duration       // as in upgrade.Config
 	Notices  *events.Notices
 
+	NoRollback bool // the start limit turns automatic rollback off
+
 	Engine   Engine
 	Observe  func(context.Context) (decide.View, error)
 	Report   func() peerapi.Report // returns the part of this member's report that needs no I/O
@@ -77,6 +79,8 @@ type Follower struct {
 	last     atomic.Pointer[api.StatusFeed] // the status at the last round
 	received atomic.Int64                   // bytes received in this member's download
 
+	rollbackDue chan struct{} // signalled by each round that finds a dead release to roll back
+
 	hostFailed atomic.Pointer[time.Time] // when downloadQuickly last failed; nil if it never has
 	behind     atomic.Bool               // another fleet member has a newer feed, so the loop should poll
 
@@ -92,6 +96,7 @@ type Follower struct {
 	etag     string
 	nextPoll time.Time
 	own      peerapi.Feed
+	dead     deadState
 }
 
 // New returns a Follower that has read nothing yet. An invalid c.Location is reported in its status.
@@ -104,6 +109,8 @@ func New(c Config) *Follower {
 		wakeup:   make(chan struct{}, 1),
 		polling:  make(chan struct{}, 1),
 		fetching: make(chan struct{}, 1),
+
+		rollbackDue: make(chan struct{}, 1),
 	}
 	if c.Location == "" {
 		return f
@@ -217,6 +224,7 @@ func (f *Follower) round(loopCtx context.Context) (time.Duration, error) {
 	}
 
 	f.updateFirstSeen(ctx, s)
+	f.watchWithdrawn(s)
 	status := f.status(s)
 	f.last.Store(&status)
 

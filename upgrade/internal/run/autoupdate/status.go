@@ -60,6 +60,9 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 	}
 	if running := s.runningWithdrawn(); running != nil {
 		status.Withdrawn = running.Version + " was withdrawn: " + running.Withdrawn
+		if leader := s.leaderFeed(); leader != nil {
+			status.Rollback = leader.Rollback
+		}
 	}
 
 	// Show the most recent poll of any member.

@@ -20,6 +20,7 @@ type survey struct {
 	facts
 	view            decide.View
 	answers         map[string]peerapi.Report // reports of the members that were asked, and of this one
+	history         []tracking.Ending         // the runs that have ended, newest first
 	downloader      string                    // a member that can reach the source; "" if none can
 	peerFeedProblem *tracking.Waiting         // why another member's newer feed was rejected
 	fleet           fleetState                // zero outside a fleet
@@ -105,7 +106,8 @@ func (f *Follower) buildSurvey(ctx context.Context, v *decide.View,
 	// Derive the remaining facts.
 	s.findSource(f.c.Interval)
 	s.summarizeMembers()
-	s.collectAttempts(history)
+	s.history = s.withLatestEnding(history)
+	s.collectAttempts()
 	s.correctTimes()
 	return s, nil
 }

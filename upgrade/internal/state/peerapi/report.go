@@ -83,6 +83,8 @@ type Report struct {
 	Bake *api.StatusBake `json:"bake,omitempty"`
 	// Observation is as in [api.StatusMember].
 	Observation *api.StatusBake `json:"observation,omitempty"`
+	// Vouches reports that a hook of the application would detect data that the previous binary cannot use.
+	Vouches bool `json:"vouches,omitempty"`
 	// Feed is the member's view of the release feed, or nil if no feed is configured.
 	Feed *Feed `json:"feed,omitempty"`
 
@@ -149,6 +151,9 @@ type Feed struct {
 
 	// ObstacleVersion is the version of the release that Obstacle blocks.
 	ObstacleVersion string `json:"obstacle_version,omitempty"`
+
+	// Rollback is as in [api.StatusFeed]. Only the leader sets it.
+	Rollback *tracking.Waiting `json:"rollback,omitempty"`
 }
 
 // A SignedFeed is a copy of the release feed that one member passes to another. The receiver verifies it again.

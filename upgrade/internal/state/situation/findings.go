@@ -56,8 +56,12 @@ func (m *moment) findings() []Finding {
 		list = append(list, RestartFinding(status))
 	}
 
-	if withdrawn := feedOf(status).Withdrawn; withdrawn != "" {
-		list.add(TopicRelease, Critical, "A withdrawn release is running", withdrawn)
+	if feed := feedOf(status); feed.Withdrawn != "" {
+		detail := feed.Withdrawn
+		if feed.Rollback != nil {
+			detail += "; " + feed.Rollback.Message
+		}
+		list.add(TopicRelease, Critical, "A withdrawn release is running", detail)
 	}
 	if m.RolledBack != "" {
 		list = append(list, m.rolledBackFinding())
