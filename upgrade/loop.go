@@ -118,12 +118,14 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 	go o.events.Run(ctx)
 
 	var awaits []func()
-	for _, run := range []func(context.Context){o.canary.Run, o.integrity.Run, o.successor.Run, o.bake.Run, o.feed.Run} {
+	for _, run := range []func(context.Context){
+		o.canary.Run, o.integrity.Run, o.successor.Run, o.observeReleases, o.trial.NoteObstacleToReturn, o.feed.Run,
+	} {
 		awaits = append(awaits, runInBackground(ctx, run))
 	}
 
 	readiness := &relapse.Monitor{Started: o.started, Sockets: o.c.Restart.Control, Health: o.health}
-	for _, monitor := range []response.Monitor{o.canary, readiness, o.integrity, o.successor, o.bake, o.feed} {
+	for _, monitor := range []response.Monitor{o.canary, readiness, o.integrity, o.successor, o.feed} {
 		respond := func(ctx context.Context) { o.responder.Run(ctx, monitor) }
 		awaits = append(awaits, runInBackground(ctx, respond))
 	}
@@ -140,6 +142,23 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 			await()
 		}
 	}
+}
+
+// observeReleases runs the trial of a restored binary, and the observation of each accepted one, until ctx is done.
+func (o *Orchestrator) observeReleases(ctx context.Context) {
+	var background sync.WaitGroup
+	defer background.Wait()
+
+	// The observation makes the other members follow a local rollback. They must not follow to a binary that cannot
+	// start. CatchUp does not start the application, so it proves nothing.
+	if o.started.RestoredOnTrial() && !o.c.inCatchUp {
+		started := make(chan struct{})
+		background.Go(func() { o.trial.JudgeRestored(ctx, sync.OnceFunc(func() { close(started) })) })
+		<-started
+	}
+
+	background.Go(func() { o.bake.Run(ctx) })
+	o.responder.Run(ctx, o.bake)
 }
 
 // runInBackground calls run in a goroutine. await waits for run to return, because run may be writing files. It waits

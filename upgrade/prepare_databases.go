@@ -35,6 +35,9 @@ func prepareDatabasesAtProbe(id Identity, newReplacer func(Program) Replacer) {
 		started, _ := wrapStarted(guard.Boot(guard.Identity(id), restoreWith(newReplacer)))
 		err = started.withdrawForData(err) // returns only if there is no rollback
 	}
+	if preview.Journal.Bake.Return.OnTrial() {
+		guard.Begin(guard.Identity(id), restoreWith(newReplacer)) // counts this failed start of a restored binary
+	}
 	dataLog().Error("this version does not start", "version", id.Version, "error", err)
 	os.Exit(1)
 }

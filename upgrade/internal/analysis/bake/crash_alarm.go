@@ -187,3 +187,16 @@ func (m *Monitor) describeReturn(bake journal.Bake) string {
 	running := m.c.Started.Identity.Version
 	return fmt.Sprintf("%s %s on %s, which returned to %s", bake.Version, bake.Failed, m.c.Self, running)
 }
+
+// undidLocalRollback reports whether this member has returned to the observed binary, because the restored one could
+// not start. That alarm lasts as long as the bake time, which resume ends too.
+func (m *Monitor) undidLocalRollback(bake journal.Bake) bool {
+	return bake.Return.Done() && bake.Watches(m.c.Started.Identity.Version) && !bake.IsWatch()
+}
+
+// describeFailedStart returns the alarm text for a member that has undone a local rollback.
+func (m *Monitor) describeFailedStart(bake journal.Bake) string {
+	failure := cmp.Or(bake.CrashFailure().Why, "has failed")
+	return fmt.Sprintf("%s %s on %s, which rolled back, but returned to it and stays there: %s",
+		bake.Version, failure, m.c.Self, bake.Barred)
+}

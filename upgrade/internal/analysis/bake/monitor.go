@@ -1,6 +1,7 @@
 package bake
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -91,6 +92,13 @@ func (m *Monitor) Status() *api.StatusBake {
 	status := &api.StatusBake{Version: bake.Version, Crashes: bake.Crashes, Alarm: bake.Alarm}
 	if returned(bake, &run) { // this member has undone a rollback, because the restored binary kept crashing
 		status.Alarm = m.describeReturn(bake)
+		status.Returned = true
+		return status
+	}
+
+	if m.undidLocalRollback(bake) {
+		status.Version = bake.Return.Version
+		status.Alarm = m.describeFailedStart(bake)
 		status.Returned = true
 		return status
 	}
@@ -211,12 +219,15 @@ func (m *Monitor) notify(ctx context.Context) {
 	if returned(bake, &run) {
 		alarm = m.describeReturn(bake)
 	}
+	if m.undidLocalRollback(bake) {
+		alarm = m.describeFailedStart(bake)
+	}
 	if alarm == "" {
 		return
 	}
 
 	// The ID is stable, so that the application is not notified twice.
-	id := events.NoticeID(bake.Run, m.c.Self, bake.Failed)
+	id := events.NoticeID(bake.Run, m.c.Self, cmp.Or(bake.Failed, bake.Return.Version))
 	if bake.Notified == id {
 		return
 	}

@@ -352,6 +352,7 @@ func TestCrashesOfBothVersionsAtTheirStart(t *testing.T) {
 	answer := a.serves("1.0.0", "")
 	a.get("/exec")
 	a.serves("1.0.0", answer)
+	a.until("1.0.0 has passed its trial", func() bool { return !a.journal().Bake.Return.OnTrial() })
 	a.stop()
 	if setback := a.journal().Setback; setback.Excused {
 		t.Fatalf("after two crashes: %+v, want the release not excused", setback)

@@ -58,7 +58,8 @@ type Started struct {
 	waits        string        // value of WaitsEnv, set by the old process of a hand-over
 	countedEarly bool          // Probe has counted this start
 
-	duplicate    bool        // another process of this binary is the observed server
+	duplicate    bool        // another process of this binary is the observed or restored server
+	uncounted    atomic.Bool // see uncountRestoredStart
 	ending       atomic.Bool // the process was asked to shut down
 	reportsStops atomic.Bool // the application has called AskedToEndBy
 	marksStops   bool        // stop signals mark the trace file
@@ -227,7 +228,11 @@ func (s *Started) BootAs(p binfile.Program) error {
 		_ = durable.SyncDir(p.Dir()) // normally, counting the start makes the binary's rename durable
 
 	case journal.StartRolledBack:
-		s.startRolledBack(state)
+		serveErr = s.startRolledBack(state)
+	}
+
+	if s.RestoredOnTrial() {
+		go s.watchRestored()
 	}
 
 	// Every start reports a rollback to the application, until one start reaches Run.
@@ -262,8 +267,10 @@ func (s *Started) startTrial(state journal.Journal) error {
 }
 
 // startRolledBack completes the rollback in state, which has restored this binary.
-func (s *Started) startRolledBack(state journal.Journal) {
-	s.countRelapse()
+func (s *Started) startRolledBack(state journal.Journal) error {
+	if _, err := s.startRestored(); err != nil {
+		return err
+	}
 
 	// This is saved only when Run is called, so that the next start reports the rollback if this one dies first.
 	settled := s.Journal.Now().RolledBack(s.keepsTarget(state))
@@ -271,6 +278,7 @@ func (s *Started) startRolledBack(state journal.Journal) {
 
 	s.PutBackFrom = state.NewVersion
 	s.PutBackWhy = state.Why
+	return nil
 }
 
 // MarkNotified records that the application has been notified of a rollback, so that later starts do not report it

@@ -114,10 +114,11 @@ func guardedStart(args []string) (location binfile.Program, state journal.Journa
 	}
 
 	onTrial := !state.Confirmed && state.Guard.OfServer(args)
+	restoredOnTrial := state.RestoredTrialOf(args)
 	observed := state.Bake.OfServer(args)
 	// After a rollback for crashes, the previous binary is monitored to see whether it crashes too.
 	mayRelapse := state.Setback.Symptom == journal.Crashes && state.LastGuard.OfServer(args)
-	return location, state, onTrial || observed || mayRelapse
+	return location, state, onTrial || restoredOnTrial || observed || mayRelapse
 }
 
 // BeginAs counts this start of the binary p in the journal, so that repeated crashes lead to a rollback. If the binary
@@ -134,6 +135,11 @@ func (s *Started) BeginAs(p binfile.Program) {
 	// Leave the lock to Boot, and keep it from counting this start again.
 	probeLock.Store(s.Lock)
 	startup.Setenv(BegunEnv, strconv.Itoa(os.Getpid()))
+
+	if s.RestoredOnTrial() {
+		limit := s.Journal.Now().RestoredLimits().Confirm
+		time.AfterFunc(limit, func() { s.restoredStartupTimeout(limit) })
+	}
 }
 
 // countEarly counts this start in the journal before Boot, so that even a binary that crashes while reading its flags
@@ -156,7 +162,8 @@ func (s *Started) countEarly() bool {
 		return counted
 
 	case journal.StartRolledBack:
-		return s.countRelapse()
+		counted, _ := s.startRestored()
+		return counted
 
 	case journal.StartOnTrial:
 		if s.countTrialStart() != nil {

@@ -28,28 +28,14 @@ func machineBoot() string {
 // a crash.
 func (s *Started) isExecOf(process string) bool { return process != "" && process == s.ProcessID }
 
-// countRelapse runs at the start of a binary that was restored in place of a crashing release, and counts a crash of
-// its last process. If this binary crashes just as often, the release is no longer blamed. It reports whether this
-// start is recorded in the journal.
-func (s *Started) countRelapse() bool {
+// setbackForCrashes returns the last automatic rollback, and whether it has restored this binary in place of a crashing
+// release. If this binary crashes just as often, the release is no longer blamed.
+func (s *Started) setbackForCrashes() (setback journal.Setback, mayRelapse bool) {
 	state := s.Journal.Now()
 	if state.Phase == journal.PhaseReturning {
 		state.NoteReturn() // fills in state.Setback, which an unfinished rollback has yet to do
 	}
-	setback := state.Setback // the last automatic rollback
-	if !setback.Monitors(s.Identity.Version, journal.Crashes) {
-		return false
-	}
-	if s.Lock.Besides() {
-		return false // another server process runs this binary, so this start does not indicate a crash
-	}
-
-	handleStops := s.interceptStop()
-	defer handleStops()
-	if s.countedEarly {
-		return true // Probe has already recorded this start
-	}
-	return s.recordStartAfterSetback(setback)
+	return state.Setback, state.Setback.Monitors(s.Identity.Version, journal.Crashes)
 }
 
 // recordStartAfterSetback writes setback to the journal, updated with this start and any crash of the last process.

@@ -32,8 +32,8 @@ func (s *Started) startServing() (bool, error) {
 	state := s.Journal.Now()
 	observed := state.Bake.Watches(s.Identity.Version) && state.Bakes()
 	if !observed {
-		// This binary may have been restored in place of a crashing release. Its crashes are then counted separately.
-		return s.countRelapse(), nil
+		// This binary may have been restored in place of a failed release. Its starts are then counted separately.
+		return s.startRestored()
 	}
 
 	// If another process runs this binary, this start is a duplicate and indicates no crash. A hand-over is the
@@ -117,6 +117,8 @@ func (s *Started) ExpectExit() {
 		})
 		return
 	}
+
+	s.uncountRestoredStart()
 
 	// After a rollback for crashes, those of the restored binary are counted too.
 	if setback.Monitors(s.Identity.Version, journal.Crashes) && setback.Process == s.ProcessID {

@@ -81,6 +81,13 @@
 // The journal keeps the failed binary's digest, which the failed-before check refuses until that binary is excused or
 // later accepted here.
 //
+// # The trial of a restored binary
+//
+// Settings, flags and data may have changed since a binary was accepted. So after its local rollback, the restored
+// binary has a trial too, which ends once it has been ready for MinHealthy. It fails after StartLimit starts, or if it
+// is not ready after ConfirmTimeout. The machine then returns to the accepted binary, and rolls back no more in that
+// observation. See journal.Return.
+//
 // # Loss of contact
 //
 // While the record is unreadable, the binary cannot be accepted, so the trial's clock pauses. That applies to the
@@ -103,6 +110,7 @@
 //	no_way_back_call.go            forbidding a rollback, with no_way_back_barrier.go
 //	crashes_after_acceptance.go    counting crashes in the observation; see package bake
 //	roll_back_after_acceptance.go  rolling back in the observation, and undoing that
+//	restored_trial.go              the trial of the binary that such a rollback restores
 //	crash_in_apply.go              starting the prepared binary, if the last voter crashes on a log entry
 //	prolong_or_reject.go           the interface for package canary
 //	crash_relapse.go               distinguishing an exec from a crash; crashes of the previous binary after a rollback

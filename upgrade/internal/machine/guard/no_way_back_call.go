@@ -24,8 +24,15 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 // recordNoWayBack forbids a rollback from the running binary in the journal. It writes nothing if the journal knows of
 // no such rollback.
 func (s *Started) recordNoWayBack(ctx context.Context) error {
-	// The journal can describe two rollbacks. One removes New, the binary of the latest turn. The other, Kept, is left
-	// from an earlier turn, and removes the binary Kept.New.
+	// The return from a restored binary is a rollback too.
+	if s.RestoredOnTrial() {
+		if err := s.Journal.Edit((*journal.Journal).EndRestoredTrial); err != nil {
+			return err
+		}
+	}
+
+	// The journal can describe two further rollbacks. One removes New, the binary of the latest turn. The other, Kept,
+	// is left from an earlier turn, and removes the binary Kept.New.
 	state := s.Journal.Now()
 	if state.New == "" && state.Kept == nil {
 		return nil

@@ -50,6 +50,7 @@ func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Fa
 		*j = j.Revoked(*target, why)
 		j.NewFile = binfile.StampOf(binfile.Info(s.Program))
 		j.Bake.Fail(why.Why)
+		j.BeginRestoredTrial(*target, s.Start.Args)
 	})
 	if err != nil {
 		return journal.Failure{}, err
@@ -78,51 +79,49 @@ func (s *Started) checkDigests(ctx context.Context, running, previous archive.Di
 	return nil
 }
 
-// UndoBakeFailure reinstalls and starts the binary that failed its bake time, because the running, restored binary
-// cannot read the data. Clients have been writing that data for a long time, so only an operator may replace it with a
-// copy. UndoBakeFailure returns only on failure.
+// FailRestored begins the return to the accepted binary in the journal, because the restored one has failed its trial
+// with why. The caller restores the files. After an error the restored binary stays, and its trial is over.
+func (s *Started) FailRestored(ctx context.Context, why journal.Failure) error {
+	bake := s.Journal.Now().Bake
+	restored := bake.Return
+	if mismatch := s.checkDigests(ctx, restored.Program, bake.Program); mismatch != nil {
+		s.KeepRestored()
+		return mismatch
+	}
+
+	// Reading the files takes time, in which the trial may have ended.
+	stillOnTrial := false
+	err := s.Journal.Edit(func(j *journal.Journal) {
+		stillOnTrial = j.Bake.Return.OnTrial()
+		if stillOnTrial {
+			*j = j.Returning(restored.Program, restored.Version, why)
+		}
+	})
+	if err != nil {
+		s.KeepRestored()
+		return err
+	}
+	if !stillOnTrial {
+		return errors.New("its trial has ended meanwhile")
+	}
+	return nil
+}
+
+// UndoBakeFailure returns to the accepted binary at once, because the running, restored binary cannot read the data.
+// Clients have been writing that data for a long time, so only an operator may replace it with a copy. UndoBakeFailure
+// returns only on failure.
 func (s *Started) UndoBakeFailure(cause error) error {
 	ctx := context.Background()
-	bake := s.Journal.Now().Bake
 	running, err := s.Program.Digest(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.checkDigests(ctx, running, bake.Program); err != nil {
+	if err := s.checkDigests(ctx, running, s.Journal.Now().Bake.Program); err != nil {
 		return err
 	}
 
-	// The reinstallation works like a rollback, which installs Old and removes New.
-	reinstall := journal.RollbackTarget{
-		Old:        bake.Program, // install the binary that failed its bake time
-		OldVersion: bake.Version,
-		New:        running,
-		NewVersion: s.Identity.Version,
-	}
-
-	// The opposite direction stays open, so that an operator can later roll back to the binary that runs now.
-	laterRollback := journal.RollbackTarget{
-		Run:        bake.Run,
-		Old:        running,
-		OldVersion: s.Identity.Version,
-		New:        bake.Program,
-		NewVersion: bake.Version,
-	}
-
 	why := journal.CauseOther.Failure("cannot read the data: %v", cause)
-	err = s.Journal.Edit(func(j *journal.Journal) {
-		*j = j.Revoked(reinstall, why)
-		j.Kept = &laterRollback
-		j.Excused = true // do not blame this binary
-		j.Tell = nil     // do not report a rollback to the application
-
-		// The observation no longer shows a rollback, and the next start counts no crash.
-		j.Bake.Failed = ""
-		j.Bake.Running = false
-
-		// Another automatic rollback would meet the same unreadable data.
-		j.Bake.Barred = s.Identity.Version + " " + why.Why
-	})
+	err = s.Journal.Edit(func(j *journal.Journal) { *j = j.Returning(running, s.Identity.Version, why) })
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (s *Started) reportBoot() {
 	if s.UpgradedFrom != "" {
 		return // the watchdog monitors the trial
 	}
-	if s.keepsWatchdog() { // the watchdog monitors the observation of this binary
+	if s.hasWatchdogOfObservation() {
 		s.Watchdog.StartHeartbeats()
 		return
 	}
@@ -85,9 +85,11 @@ func (s *Started) prepareLeftoverWatchdog() {
 
 // keepsWatchdog reports whether the watchdog that this process has inherited is that of its trial or observation.
 func (s *Started) keepsWatchdog() bool {
-	if s.UpgradedFrom != "" {
-		return true
-	}
+	return s.UpgradedFrom != "" || s.RestoredOnTrial() || s.hasWatchdogOfObservation()
+}
+
+// hasWatchdogOfObservation reports whether this binary is observed, and has inherited the watchdog for that.
+func (s *Started) hasWatchdogOfObservation() bool {
 	return s.Observed() && s.Watchdog.Is(s.Journal.Now().Bake.WatchdogPID)
 }
 

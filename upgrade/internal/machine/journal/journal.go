@@ -267,6 +267,10 @@ func (j Journal) RolledBack(fileRemains bool) Journal {
 		next.Kept = j.Kept
 	}
 
+	if j.failedInAutomaticRun() {
+		next.Bake.noteReturn(j.NewVersion, j.Failure)
+	}
+
 	// A run reports only the failure of its own trial. This rollback needs a separate entry in the history if the
 	// failed binary came from a rollback (j.Back), or if its run has already ended.
 	if j.Back || j.HasEnded(j.Run) {
@@ -304,6 +308,7 @@ func (j Journal) IsRollback() bool { return j.Back || j.FromArchive }
 func (j Journal) Revoked(target RollbackTarget, why Failure) Journal {
 	// The removed binary must not become the rollback target. A cluster rollback would otherwise reinstall it.
 	next := j.WithoutTarget()
+	next.EndRestoredTrial() // that of an earlier rollback
 
 	// Every start can undo a rollback that has failed. So the journal pretends that a rollback has installed target.New
 	// (Back), and has failed.

@@ -56,6 +56,8 @@ type Bake struct {
 	Barred     string `json:"barred,omitempty"`
 	Vouched    bool   `json:"vouched,omitempty"` // as in consequence.Case; kept up to date like NoRollback
 
+	Return Return `json:"return,omitzero"`
+
 	Failed   string `json:"failed,omitempty"` // why the machine rolled back automatically
 	Alarm    string `json:"alarm,omitempty"`
 	Notified string `json:"notified,omitempty"` // ID of the last notification

@@ -58,6 +58,12 @@ func (b Bake) crashesRollBack() bool {
 	return crashes.Action() == consequence.RollBack
 }
 
+// ReturnReversal answers whether the machine may return to the accepted binary, if the restored one cannot start.
+func (j Journal) ReturnReversal() reversal.Answer {
+	facts := reversal.Facts{reversal.Noted: j.Bake.Return.Obstacle != ""}
+	return reversal.Decide(facts, reversal.AfterFailedStart)
+}
+
 // Reversal answers whether the binary whose trial has failed may be rolled back.
 func (f Found) Reversal() reversal.Answer {
 	facts := reversal.Facts{

@@ -332,6 +332,7 @@ func (p *Plan) changeFiles(ctx context.Context, by string) (keptAt string, err e
 	switch {
 	case p.DataOnly:
 		p.announceKill()
+		p.keepRestored()
 		return "", nil
 	case p.Accepted:
 		return p.replaceAccepted(ctx, by)

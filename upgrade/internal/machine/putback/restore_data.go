@@ -183,6 +183,17 @@ func (p *Plan) announceKill() {
 	_ = s.Journal.Edit((*journal.Journal).ExpectKill)
 }
 
+// keepRestored ends the trial of a binary that an automatic rollback has restored, if there is one. The newer binary
+// must not return to a copy of the data. If the journal cannot be written, as on a full disk, the trial goes on.
+func (p *Plan) keepRestored() {
+	s, _, err := inspect(p.Program)
+	if err != nil {
+		return
+	}
+	defer s.Program.Close()
+	s.KeepRestored()
+}
+
 // dataCheckTimeout limits the wait for the restored binary to check its data.
 const dataCheckTimeout = 15 * time.Second
 

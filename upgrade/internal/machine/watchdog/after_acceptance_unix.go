@@ -125,7 +125,10 @@ func (w *watchdog) recoverFromCrash(ctx context.Context, started *guard.Started,
 	if err := started.RestoreFiles(ctx, failure); err != nil {
 		w.logError(err)
 	}
-	const observed = false // the previous binary needs no watchdog
+	if started.Journal.Now().Bake.Return.OnTrial() {
+		return w.execUnderNext(ctx, started, Config{Confirm: w.Confirm})
+	}
+	const observed = false // nothing could take the place of the previous binary, so it needs no watchdog
 	return w.execInstalled(ctx, started, observed)
 }
 

@@ -65,6 +65,9 @@
 // installed binary, after a rollback if one is due. Outside a bake time, a clean exit is no crash. The watchdog kills a
 // server that has announced heartbeats and then sends none for ConfirmTimeout.
 //
+// The binary that such a rollback restores is on trial, under a new watchdog. If it dies twice or hangs, that watchdog
+// returns to the accepted binary.
+//
 // If something else restarts the server, the watchdog is only a witness ([Config.Witness]). It holds no sockets, and
 // notes the exit for the next start (package crashlog), which could not otherwise tell a kill from exit status 0.
 //
@@ -94,8 +97,8 @@
 // # Files
 //
 // Start reading at [Start], with which a server starts its watchdog, and at entry_unix.go, where that process takes
-// over. detect_exit_unix.go has the event loop, and restart_or_roll_back_unix.go, retry_unclear_exit_unix.go and
-// after_acceptance_unix.go the actions. describe_exit_unix.go words the reason. signals_unix.go decides whether a stop
-// was requested, sockets_unix.go holds the sockets, and pidfile_unix.go allows for the server's PID file. The server's
-// end of the link is in package guard.
+// over. detect_exit_unix.go has the event loop, and restart_or_roll_back_unix.go, retry_unclear_exit_unix.go,
+// after_acceptance_unix.go and restored_trial_unix.go the actions. describe_exit_unix.go words the reason.
+// signals_unix.go decides whether a stop was requested, sockets_unix.go holds the sockets, and pidfile_unix.go allows
+// for the server's PID file. The server's end of the link is in package guard.
 package watchdog

@@ -24,11 +24,11 @@ func (w *watchdog) handleTimeout() int {
 		return 0
 	}
 
-	_, found, err := w.inspect()
+	started, found, err := w.inspect()
 	if err != nil {
 		return w.logError(fmt.Errorf("it timed out, and is left running: %w", err))
 	}
-	if found.Recovery() != journal.StartRollsBack {
+	if found.Recovery() != journal.StartRollsBack && !restoredOnTrial(started, found) {
 		return 0
 	}
 
@@ -91,6 +91,10 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	started, found, err := w.inspect()
 	if err != nil {
 		return w.logError(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why.Why, err))
+	}
+
+	if restoredOnTrial(started, found) {
+		return w.recoverRestored(started, why, killed)
 	}
 
 	// The watchdog's job normally ends when the server is confirmed. It still has to start a server that it has killed

@@ -56,7 +56,12 @@ func (w *watchdog) startMonitored(s *guard.Started, failure journal.Failure) int
 		const killed = false
 		return w.recoverServer(failure, killed)
 	}
+	return w.execUnder(s, nextWatchdog)
+}
 
+// execUnder replaces this process with the installed binary, which nextWatchdog then monitors. If execUnder returns,
+// the result is this watchdog's exit status.
+func (w *watchdog) execUnder(s *guard.Started, nextWatchdog *guard.Link) int {
 	// The new watchdog needs the lent sockets too.
 	nextWatchdog.Lend = w.lent.lendOn
 	env := append(w.env, linkEntry(s, nextWatchdog)) // stores nextWatchdog in s.Watchdog, and calls its Lend
@@ -68,7 +73,7 @@ func (w *watchdog) startMonitored(s *guard.Started, failure journal.Failure) int
 	}
 
 	// If the exec fails, this process exits, and the new watchdog rolls back.
-	err = s.ExecAgain(append(env, w.lent.passOnExec()...))
+	err := s.ExecAgain(append(env, w.lent.passOnExec()...))
 	return w.logError(fmt.Errorf("%s could not be started again: %w", w.binary, err))
 }
 

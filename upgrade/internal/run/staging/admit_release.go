@@ -80,12 +80,17 @@ func expiryCountsFromStart(r *runstate.Run) bool {
 // signatures remain. A rollback to that binary stays possible, since it may be the only way to restore service, but the
 // operator must be warned.
 func (t Trust) Revoked() []string {
-	j := t.Journal.Now()
-	target := j.Target()
+	target := t.Journal.Now().Target()
 	if target == nil {
 		return nil
 	}
-	signers := j.SignedBy(target.Old)
+	return t.RevokedOf(target.Old)
+}
+
+// RevokedOf is like Revoked, for any binary that was installed here.
+func (t Trust) RevokedOf(binary archive.Digest) []string {
+	j := t.Journal.Now()
+	signers := j.SignedBy(binary)
 	revoked := slices.DeleteFunc(slices.Clone(signers), func(id string) bool {
 		return slices.ContainsFunc(t.Configured.Keys, func(k archive.PublicKey) bool { return k.ID() == id })
 	})
@@ -94,7 +99,7 @@ func (t Trust) Revoked() []string {
 		return nil
 	}
 	// The saved head may have enough signatures that were not verifiable earlier.
-	if len(t.signersOf(target.Old, j.SignedHead(target.Old))) > 0 {
+	if len(t.signersOf(binary, j.SignedHead(binary))) > 0 {
 		return nil
 	}
 	return revoked

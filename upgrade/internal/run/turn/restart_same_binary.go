@@ -41,6 +41,8 @@ func (t *Turn) Relaunch(ctx, standby context.Context, stop func(), noteCut func(
 		return nil
 	}
 
+	t.Started.KeepRestored() // the restart may change its settings, and so fail for other reasons
+
 	t.Life.Idle()          // the control loop is not overdue, however long the restart takes
 	t.Started.ExpectExit() // the exit of this process is no crash
 	t.watchRestart(ctx)    // may start a watchdog

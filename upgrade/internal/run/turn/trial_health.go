@@ -44,6 +44,8 @@ type Trial struct {
 	soak             Soak      // of the binary in its turn
 	watchdogPID      int       // the watchdog whose exit wakes the loop
 
+	observing chan struct{} // wakes NoteObstacleToReturn
+
 	librariesChecked bool // see checkLibraries
 
 	// The results of the check next-upgrade.
@@ -53,7 +55,9 @@ type Trial struct {
 }
 
 // NewTrial returns the Trial of the process p.Started.
-func NewTrial(p Parts, c TrialConfig) *Trial { return &Trial{Parts: p, c: c} }
+func NewTrial(p Parts, c TrialConfig) *Trial {
+	return &Trial{Parts: p, c: c, observing: make(chan struct{}, 1)}
+}
 
 // RecordRead is called when the control loop has read the shared record. For a newly installed binary, it reports that
 // contact with the cluster to package guard, which decides on automatic rollbacks. Any other binary has nothing to
@@ -79,6 +83,10 @@ func (t *Trial) finishUnneededTrial() {
 	case <-t.Started.Trial.Over:
 		return
 	default:
+	}
+
+	if t.Started.RestoredOnTrial() {
+		return // see JudgeRestored
 	}
 
 	if t.Started.Observed() {
@@ -138,6 +146,7 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 
 	v.Local.Analysis = t.Canary.Result()
 	t.updateWatch(ctx, *v)
+	wait.Signal(t.observing)
 
 	// The binary may have failed the check next-upgrade, and be left in place. t.stuck then says why.
 	if v.Local.OnTrial && v.Local.CannotRollBack == "" {

@@ -10,13 +10,14 @@ import "slices"
 type Occasion int
 
 const (
-	AtStart         Occasion = iota // a starting process or the watchdog finds a failed trial
-	InTrial                         // the binary fails its trial while it runs
-	AfterAcceptance                 // the binary fails in its observation
-	AfterRollback                   // a binary that a rollback has restored keeps crashing, and would return to the newer one
-	OnRequest                       // a rollback run is requested or planned
-	OnPutBack                       // an operator runs put-back
-	AsAdvice                        // the status considers suggesting a rollback
+	AtStart          Occasion = iota // a starting process or the watchdog finds a failed trial
+	InTrial                          // the binary fails its trial while it runs
+	AfterAcceptance                  // the binary fails in its observation
+	AfterRollback                    // a rollback run's binary keeps crashing, and would return to the newer one
+	AfterFailedStart                 // a local rollback's binary cannot start, and would return to the accepted one
+	OnRequest                        // a rollback run is requested or planned
+	OnPutBack                        // an operator runs put-back
+	AsAdvice                         // the status considers suggesting a rollback
 )
 
 // An Obstacle is a fact that may speak against a rollback. The values are stored in the journal.
@@ -97,6 +98,9 @@ func (o Occasion) obstacles() []Obstacle {
 	case AfterRollback:
 		// The target has read this version's data before. But an operator has left it, perhaps for a good reason.
 		return []Obstacle{Disabled, NoTarget, Migrated, Barrier, Revoked, Noted, Withdrawn, Failed, Alarmed, DataRestored}
+	case AfterFailedStart:
+		// The target has just failed, but it served in between, and otherwise nothing would.
+		return []Obstacle{NoTarget, Migrated, Barrier, Revoked, Noted, Withdrawn, DataRestored}
 	case OnRequest:
 		// Other obstacles are warnings, because nothing else may restore service.
 		return []Obstacle{NoTarget, Migrated, Barrier, Unvouched, Unreadable, Unanswered}

@@ -36,12 +36,14 @@ func TestDiffersFromReleasedOnlyAsIntended(t *testing.T) {
 		}
 		cannotReturn := f[Disabled] || f[NoTarget] || f[Migrated] || f[Barrier] || f[Noted]
 		mustNotReturn := f[Withdrawn] || f[Revoked] || f[Failed] || f[Alarmed] || f[DataRestored]
+		targetUnusable := f[NoTarget] || f[Migrated] || f[Barrier] || f[Noted] || f[DataRestored]
 		intended := map[Occasion]bool{
-			AfterAcceptance: released(f, AfterAcceptance) && !f[Barrier],
-			AfterRollback:   !cannotReturn && !mustNotReturn,
-			OnRequest:       released(f, OnRequest) && !f[Unvouched],
-			OnPutBack:       released(f, OnPutBack) && !f[Unvouched],
-			AsAdvice:        released(f, AsAdvice) && !f[Alarmed],
+			AfterFailedStart: !targetUnusable && !f[Withdrawn] && !f[Revoked],
+			AfterAcceptance:  released(f, AfterAcceptance) && !f[Barrier],
+			AfterRollback:    !cannotReturn && !mustNotReturn,
+			OnRequest:        released(f, OnRequest) && !f[Unvouched],
+			OnPutBack:        released(f, OnPutBack) && !f[Unvouched],
+			AsAdvice:         released(f, AsAdvice) && !f[Alarmed],
 		}
 
 		for occasion := AtStart; occasion <= AsAdvice; occasion++ {

@@ -69,6 +69,13 @@ func targetIsBad(s *api.Status) bool {
 	return AlarmOn(s.Alarms, s.Run.To) || value(s.Run.Reason) == reasons.PutBack
 }
 
+// returnedFrom reports whether a member has undone its rollback to version.
+func returnedFrom(s *api.Status, version string) bool {
+	return slices.ContainsFunc(s.Members, func(member api.StatusMember) bool {
+		return member.Bake != nil && member.Bake.Returned && member.Bake.Version == version
+	})
+}
+
 // lastGood returns the last release that proved healthy, or "" if the server names none.
 func lastGood(s *api.Status) string {
 	if s.Rollback == nil {

@@ -234,7 +234,7 @@ func (p *plan) rollbackAdvisable() bool { return p.advisable(Target(&p.Status)) 
 // advisable reports whether the status may suggest a rollback to the version target.
 func (p *plan) advisable(target string) bool {
 	status := &p.Status
-	raisedAlarm := IsRollback(p.Run) && AlarmOn(status.Alarms, target)
+	raisedAlarm := (IsRollback(p.Run) || returnedFrom(status, target)) && AlarmOn(status.Alarms, target)
 	replacedUnderAlarm := Finished(status) && RollbackOf(status).Unhealthy == target
 
 	facts := reversal.Facts{
