@@ -79,6 +79,9 @@ func main() {
 	self := daemon.New(daemon.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	exitOnSIGTERM(os.Getenv("ON_TERM_EARLY"))
 	stage("reads its settings")
+	if has("KNOWS_NO_FLAG") && len(os.Args) > 1 {
+		log.Fatal(version, ": unknown flag ", os.Args[1])
+	}
 	if names, err := os.ReadFile("keys.conf"); err == nil {
 		self.Keys = strings.Fields(string(names))
 	}
