@@ -115,7 +115,6 @@ func (b *Bake) noteReturn(version string, why Failure) {
 	b.Alarm = ""
 	b.Over = false
 	b.Running = false
-	b.WatchdogPID = 0 // the accepted binary starts a watchdog of its own
 
 	// It becomes a bake time, so that the alarm lasts, and a watchdog keeps restarting the server.
 	b.Time = max(b.Time, limits.ObservationTime)

@@ -126,7 +126,7 @@ func (w *watchdog) recoverFromCrash(ctx context.Context, started *guard.Started,
 		w.logError(err)
 	}
 	if started.Journal.Now().Bake.Return.OnTrial() {
-		return w.execUnderNext(ctx, started, Config{Confirm: w.Confirm})
+		return w.execRestored(ctx, started)
 	}
 	const observed = false // nothing could take the place of the previous binary, so it needs no watchdog
 	return w.execInstalled(ctx, started, observed)

@@ -192,12 +192,7 @@ func (w *watchdog) handleExecMessage() {
 	w.reportsClosed = false
 	w.beats = false
 
-	// If an observed server is rolling itself back, the trial of the restored binary follows.
-	if w.Bake && !w.Witness && w.restoredTrialBegun() {
-		w.Bake = false
-		w.noteExit(crashlog.ExitUnknown) // no start may wait for this process any more
-		w.noteExit = func(crashlog.Exit) {}
-	}
+	w.followServer()
 
 	// Restart the deadline. It needs no margin for the new binary to roll itself back, which requires Boot.
 	w.allow(w.Confirm)

@@ -5,18 +5,33 @@ package watchdog
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // This file has the watchdog's part in the trial of a binary that a local rollback has restored; see journal.Return.
 
-// restoredTrialBegun reports whether the journal has such a trial.
-func (w *watchdog) restoredTrialBegun() bool {
+// followServer changes this watchdog's job if the server's exec begins such a trial, or returns from it.
+func (w *watchdog) followServer() {
 	j, err := journal.Load(binfile.Program{Path: w.binary})
-	return err == nil && j.Bake.Return.OnTrial()
+	if err != nil || w.Witness {
+		return
+	}
+
+	returns := j.Bake.Return.Done() && j.Phase == journal.PhaseReturning && j.Bake.WatchdogPID == os.Getpid()
+	switch {
+	case w.Bake && j.Bake.Return.OnTrial():
+		w.Bake = false
+		w.noteExit(crashlog.ExitUnknown) // no start may wait for this process any more
+		w.noteExit = func(crashlog.Exit) {}
+	case returns:
+		w.Bake = true
+		w.lent.release() // an observed server lends its sockets again
+	}
 }
 
 // restoredOnTrial reports whether the journal of s has such a trial, and found shows that its binary is installed.
@@ -50,15 +65,29 @@ func (w *watchdog) recoverRestored(s *guard.Started, why journal.Failure, killed
 	if err := s.RestoreFiles(ctx, why); err != nil {
 		w.logError(err) // the next start tries again
 	}
-	return w.execUnderNext(ctx, s, Config{Bake: true, Confirm: w.Confirm})
+	return w.execAccepted(ctx)
 }
 
-// execUnderNext replaces this process with the installed binary, under a new watchdog with config if one can be
-// started. If execUnderNext returns, the result is this watchdog's exit status.
-func (w *watchdog) execUnderNext(ctx context.Context, s *guard.Started, config Config) int {
+// execAccepted replaces this process with the accepted binary after a return. That binary may crash on its first
+// request, so it needs the watchdog of its observation from the start. If execAccepted returns, the result is this
+// watchdog's exit status.
+func (w *watchdog) execAccepted(ctx context.Context) int {
+	started, _, err := w.inspect() // restoring the files has sealed the journal, which has to name the next watchdog
+	if err != nil {
+		return w.logError(fmt.Errorf("the newer binary is not started: %w; start it", err))
+	}
+
+	w.Config = Config{Bake: true, Confirm: w.Confirm}
+	const observed = true
+	return w.execInstalled(ctx, started, observed)
+}
+
+// execRestored replaces this process with the restored binary, under the watchdog of its trial if one can be started.
+// If execRestored returns, the result is this watchdog's exit status.
+func (w *watchdog) execRestored(ctx context.Context, s *guard.Started) int {
 	w.awaitFreePID()
 
-	nextWatchdog, err := Start(ctx, s, config)
+	nextWatchdog, err := Start(ctx, s, Config{Confirm: w.Confirm})
 	if err != nil {
 		w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
 		const observed = false
