@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // The stages of a start on either side of Boot.
@@ -101,6 +102,20 @@ func TestReturnsFromARestoredBinaryThatCannotStart(t *testing.T) {
 
 		s.serves(previous)
 		s.Await("the trial's watchdog has exited", func() bool { return len(s.Processes()) == 1 })
+	})
+
+	matrix.Run("put-back is not undone", func(t *testing.T) {
+		s := start(t, "UNWATCHED="+both)
+		s.baking()
+		s.Stop()
+		s.prints("put-back --yes --program app", upgradecmd.CodeNeedsHands, "start the server")
+
+		s.WriteFile(previous+afterBoot, []byte("exit"), 0o644)
+		s.Start(s.Command("sh", "-c", "for start in $(seq 6); do ./app; done"))
+
+		s.Await("all six starts have run the previous version", func() bool {
+			return strings.Count(s.ServerLog(), previous+afterBoot) == 6
+		})
 	})
 
 	matrix.Run("a stop in the trial", func(t *testing.T) {
