@@ -79,11 +79,7 @@ func (s *Started) countRestoredStart() error {
 		stopWatchdog(bake.WatchdogPID)
 	}
 
-	watchdogPID := 0
-	if link := s.Watchdog.Get(); link != nil {
-		watchdogPID = link.PID
-	}
-
+	watchdogPID := s.Watchdog.pid()
 	return s.Journal.Note(func(j *journal.Journal) {
 		if !isExec {
 			j.Bake.Return.Starts++

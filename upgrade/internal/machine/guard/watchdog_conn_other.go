@@ -27,6 +27,9 @@ func (*WatchdogConn) Watched() bool { return false }
 // Is returns false, because no process is a watchdog on this platform.
 func (*WatchdogConn) Is(int) bool { return false }
 
+// pid returns 0, because no process is a watchdog on this platform.
+func (*WatchdogConn) pid() int { return 0 }
+
 // Hand returns a no-op undo function, because this platform has no watchdog connection to pass to the next binary.
 func (*WatchdogConn) Hand() func() { return func() {} }
 

@@ -194,6 +194,14 @@ func (c *WatchdogConn) Is(pid int) bool {
 	return link != nil && link.PID == pid && c.Watched()
 }
 
+// pid returns the PID of the current watchdog, or 0.
+func (c *WatchdogConn) pid() int {
+	if link := c.Get(); link != nil {
+		return link.PID
+	}
+	return 0
+}
+
 // LendOnce uses lend, which may be nil, to give the watchdog copies of the sockets, unless it already has them. The
 // copies keep the ports open if the server crashes. Unlike Hand, it is for a server that keeps running.
 func (c *WatchdogConn) LendOnce(lend func(pid, first int, give func(variable string, descriptors []int) error) error) {
