@@ -152,7 +152,11 @@ func TestBakeKeepsTheData(t *testing.T) {
 				}
 				h.serve()
 			}
-			h.alarm("1.1.0", "it is not rolled back: 1.0.0 cannot read the data")
+			outcome := "returned to it and stays there"
+			if known {
+				outcome = "it is not rolled back"
+			}
+			h.alarm("1.1.0", outcome+": 1.0.0 cannot read the data")
 			if s, err := h.client().Status(t.Context()); err != nil || s.Members[0].Bake.Crashes != 3 {
 				t.Errorf("%v, %+v", err, s.Members[0].Bake)
 			}

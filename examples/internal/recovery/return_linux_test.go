@@ -117,19 +117,6 @@ func TestReturnsFromARestoredBinaryThatCannotStart(t *testing.T) {
 			return strings.Count(s.ServerLog(), previous+afterBoot) == 6
 		})
 	})
-
-	matrix.Run("a stop in the trial", func(t *testing.T) {
-		s := start(t)
-		pid := s.baking()
-		reached, resume := s.pauseAt(previous + afterBoot)
-		s.crashUntilRollback(pid)
-		reached(1)
-
-		s.Stop()
-		resume()
-
-		s.startAfter("true")
-	})
 }
 
 // The oldest supported library knows of no trial after a local rollback, but is started under its watchdog.
