@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/observation"
 )
 
@@ -163,7 +164,8 @@ func (b *Bake) CountExit(exit crashlog.Exit) (crashed bool) {
 		b.Leader.Crashes++
 	}
 
-	b.Crashing = b.Alarming()
+	crash := consequence.Case{Finding: consequence.Crash, Phase: b.Observation().Phase}
+	b.Crashing = b.Alarming() && crash.Action() == consequence.Alarm
 	return true
 }
 

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/consequence"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
@@ -57,7 +58,13 @@ func (f Found) Recovery() recovery {
 	if !failed {
 		return StartOnTrial
 	}
-	if !f.Reversal().Allows() {
+
+	failure := consequence.Case{
+		Finding:    consequence.KeepsCrashing,
+		Phase:      consequence.Trial,
+		Reversible: f.Reversal().Allows(),
+	}
+	if failure.Action() != consequence.RollBack {
 		return StartStuck // the previous binary is gone, or cannot read the data any more
 	}
 	return StartRollsBack
