@@ -182,7 +182,9 @@ func (s *Started) ensureGuard() *guard.Started {
 // call it from a timer, which would keep firing if the work hangs. A raft restore or replay needs no calls if the state
 // machine is wrapped by raftcluster or raftnode.
 //
-// A newly elected leader can also call it to declare a warm-up, which delays the leader's trial for a limited time.
+// In a hand-over, a warm-up that needs failing requests must call it, or the binary leaves its clients to the old
+// process and is then rolled back. A newly elected leader can call it to declare a warm-up, which delays the leader's
+// trial for a limited time.
 //
 // It does not extend the limits of [restart.Sockets.HandOver], in which the old process waits for the new one.
 func (s *Started) StillStarting() { s.ensureGuard().StillStarting() }

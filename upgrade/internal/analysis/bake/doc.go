@@ -34,8 +34,8 @@
 // So does a failure whose rollback is prevented: by an outage of the record, a previous binary that cannot read the
 // data or whose key is revoked, a member that is down, another upgrade in progress, or an earlier failed rollback. A
 // starting process cannot ask the application whether the data are readable, so the running server keeps the answer in
-// the journal. If the previous binary finds at startup that it would need the copy of the data, it yields to the new
-// binary again.
+// the journal. If the previous binary cannot start, or would need the copy of the data, the member returns to the new
+// binary once (journal.Return).
 //
 // # After a rollback
 //
