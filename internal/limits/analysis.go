@@ -39,7 +39,7 @@ const (
 // A hand-over, in which the old process can take the clients back. A try is the time between two such rounds.
 const (
 	SuspicionRequests = 3                      // failed or overdue requests without a success that end a try
-	ReliableErrors    = 0.05                   // the share of the route's requests that the previous binary may have failed
+	ReliableErrors    = 0.05                   // the share of the route's requests that may have failed before
 	MinOverdueRequest = 250 * time.Millisecond // a request is overdue after HangFactor times the slowest, or after this
 
 	// AsideSeconds is the wait between two tries, in which a warm-up or a short outage may end.

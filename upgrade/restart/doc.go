@@ -142,8 +142,8 @@
 //     openrc.go and supervisord.go check the others. Package internal/supervisor recognizes their processes.
 //   - Hand-overs: retire_unix.go lets the old process finish its work, oom.go protects it from the OOM killer, and
 //     handover_warnings_linux.go finds the sockets and locks that its successor would lack. step_aside.go and
-//     stand_by_unix.go keep the clients with the old process while the new one warms up or fails. self_connection_unix.go
-//     finds a new process that needs its own port.
+//     stand_by_unix.go keep the clients with the old process while the new one warms up or fails.
+//     self_connection_unix.go finds a new process that needs its own port.
 //   - Child processes: children.go finds those that a restart cuts off.
 //   - The engine's access to all this: control.go.
 //   - Counting: attach_http.go and dropped_connections.go feed the request counts, which package internal/traffic

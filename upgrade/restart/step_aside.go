@@ -220,9 +220,9 @@ func (s *Sockets) leavesClientsOf(t *tracker) bool {
 	return s.aside.Load() && t != nil && t.gate != nil && t.gate.servesClients()
 }
 
-// redirectsToOldProcess redirects r to its own URL if this process has stepped aside, and an earlier request hangs on the
-// same HTTP/2 connection. Only a response can carry the GOAWAY that makes the client reconnect, and the application may
-// never send one.
+// redirectsToOldProcess redirects r to its own URL if this process has stepped aside, and an earlier request hangs on
+// the same HTTP/2 connection. Only a response can carry the GOAWAY that makes the client reconnect, and the application
+// may never send one.
 func (s *Sockets) redirectsToOldProcess(t *tracker, w http.ResponseWriter, r *http.Request) bool {
 	if r.ProtoMajor < 2 || !s.leavesClientsOf(t) {
 		return false

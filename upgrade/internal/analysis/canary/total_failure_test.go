@@ -100,7 +100,7 @@ func TestHealthPathOfARoleHoldsNoRun(t *testing.T) {
 
 	for name, status := range map[string]func(*process, *clientPool) int{
 		"only the leader passes": func(p *process, c *clientPool) int { return statusIf(!leads(p, c), http.StatusFound) },
-		"only followers pass":    func(p *process, c *clientPool) int { return statusIf(leads(p, c), http.StatusServiceUnavailable) },
+		"only followers pass":    func(p *process, c *clientPool) int { return statusIf(leads(p, c), http.StatusBadGateway) },
 
 		// The application has a role of its own, which m2 loses by its restart.
 		"a primary passes": func(p *process, _ *clientPool) int {

@@ -45,7 +45,8 @@ func whyAside(found Finding) string {
 	return "has failed its last requests"
 }
 
-// shareClients leaves the clients to the standby for as long as any monitor has a reason. why is that of monitor, or "".
+// shareClients leaves the clients to the standby for as long as any monitor has a reason. why is that of monitor, or
+// "".
 func (r *Responder) shareClients(monitor Monitor, why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

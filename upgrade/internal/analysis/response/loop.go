@@ -3,8 +3,8 @@
 // rolls back.
 //
 // An alarm needs no act here. It is a part of the member's report, which each monitor keeps in the form that other
-// library versions read. Faults that end or freeze the process cannot wait for a loop, so package guard handles them, by
-// the same table.
+// library versions read. Faults that end or freeze the process cannot wait for a loop, so package guard handles them,
+// by the same table.
 //
 // loop.go has the loop, clients.go the choice of the process that has the clients, and request_rollback.go the rollback
 // of an accepted binary.

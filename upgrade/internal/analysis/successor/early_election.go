@@ -43,8 +43,8 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 	}
 }
 
-// checkInOwnTrial is Check during the ordinary trial that follows a restart with a new binary. It finds a member that is
-// elected meanwhile, and hangs. Once the binary is accepted, it starts the leader's trial.
+// checkInOwnTrial is Check during the ordinary trial that follows a restart with a new binary. It finds a member that
+// is elected meanwhile, and hangs. Once the binary is accepted, it starts the leader's trial.
 func (m *Monitor) checkInOwnTrial(ctx context.Context) response.Finding {
 	started := m.c.Started
 	select {

@@ -57,8 +57,8 @@ type trial struct {
 // inRun reports whether the run of the trial has yet to end.
 func (t *trial) inRun() bool { return t.ended.IsZero() }
 
-// caseOf returns found with the circumstances that the trial knows. A trial that the operator has turned off counts as a
-// watch.
+// caseOf returns found with the circumstances that the trial knows. A trial that the operator has turned off counts as
+// a watch.
 func (t *trial) caseOf(found consequence.Finding) consequence.Case {
 	phase := consequence.Watch
 	if t.inRun() && !t.skipped {

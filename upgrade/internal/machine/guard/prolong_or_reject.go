@@ -42,8 +42,8 @@ func (t *trial) Prolong(minHealthy time.Duration) {
 	}
 }
 
-// DiscountHealth keeps the time up to now from counting as healthy, because the binary has no clients. Its Ready hook may
-// pass only for that reason.
+// DiscountHealth keeps the time up to now from counting as healthy, because the binary has no clients. Its Ready hook
+// may pass only for that reason.
 func (t *trial) DiscountHealth() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,8 +1,8 @@
 // Package consequence decides what follows from a fault of a new binary: waiting, stepping aside, the alarm or a
 // rollback. It is pure, so a starting process and the watchdog get the same answers as a running server.
 //
-// The monitors decide whether there is a [Finding], package reversal whether a rollback is allowed, and package response
-// carries out the [Action]. docs/guides/protection.md shows the table.
+// The monitors decide whether there is a [Finding], package reversal whether a rollback is allowed, and package
+// response carries out the [Action]. docs/guides/protection.md shows the table.
 package consequence
 
 import "slices"

@@ -25,7 +25,8 @@ func (v *View) rolePaths() string {
 }
 
 // FailingOnOthers returns the keys of the findings that all other members report about the local member's version,
-// whatever their verdict. It returns nil unless the local member leads a cluster, because only then it has their reports.
+// whatever their verdict. It returns nil unless the local member leads a cluster, because only then it has their
+// reports.
 func (v *View) FailingOnOthers() (keys []string) {
 	if !v.Leads() || v.Fleet {
 		return nil

@@ -68,9 +68,9 @@ func Decode(data []byte) (_ Baseline, found bool) {
 // would be taken for a regression.
 func (b Baseline) Outdated() bool { return b.outdated }
 
-// Encode returns b for the next leader, as JSON of at most limit bytes, which must suffice for a Baseline without routes.
-// As far as needed, it omits habits, then profiles, and then names, each time beginning with the least used route. A route that has only
-// its name is not judged, but its requests are not mistaken for those of another.
+// Encode returns b for the next leader, as JSON of at most limit bytes, which must suffice for a Baseline without
+// routes. As far as needed, it omits habits, then profiles, and then names, each time beginning with the least used
+// route. A route that has only its name is not judged, but its requests are not mistaken for those of another.
 func (b Baseline) Encode(limit int) []byte {
 	b.Routes = maps.Clone(b.Routes)
 	b.Health = nil // a leader is not judged by these
