@@ -196,7 +196,7 @@ func (m *Monitor) undidLocalRollback(bake journal.Bake) bool {
 
 // describeFailedStart returns the alarm text for a member that has undone a local rollback.
 func (m *Monitor) describeFailedStart(bake journal.Bake) string {
-	failure := cmp.Or(bake.CrashFailure().Why, "has failed")
-	return fmt.Sprintf("%s %s on %s, which rolled back, but returned to it and stays there: %s",
-		bake.Version, failure, m.c.Self, bake.Barred)
+	return fmt.Sprintf("%s has failed on %s, which rolled back, but returned to it and stays there: %s; "+
+		"if a changed setting keeps %s from starting, undo the change and run rollback",
+		bake.Version, m.c.Self, bake.Barred, bake.Return.Version)
 }
