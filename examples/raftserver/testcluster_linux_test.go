@@ -67,6 +67,13 @@ func (c *testCluster) write(path string, n int, way faults.Kind) string {
 // begin starts all members with a binary of version 0, and then the load.
 func (c *testCluster) begin(binary string) {
 	c.t.Helper()
+	c.startMembers(binary)
+	c.startClients()
+}
+
+// startMembers starts all members with a binary of version 0.
+func (c *testCluster) startMembers(binary string) {
+	c.t.Helper()
 	ctx := c.t.Context()
 	c.must(copyFile(binary, c.Binary))
 	c.must(c.Quiet(ctx, "upgrade", "keygen", "--no-password", "--out", "release"))
@@ -79,7 +86,11 @@ func (c *testCluster) begin(binary string) {
 	c.must(err)
 	c.api, err = c.newClient()
 	c.must(err)
-	c.load = startLoad(ctx, "load", 200*time.Millisecond, c.nodes, c.client)
+}
+
+// startClients starts the load.
+func (c *testCluster) startClients() {
+	c.load = startLoad(c.t.Context(), "load", 200*time.Millisecond, c.nodes, c.client)
 	c.t.Cleanup(c.load.abort)
 }
 
