@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -98,6 +99,10 @@ func TestFaults(t *testing.T) {
 			if got := h.info(); got.Version != want || got.PID != h.pid {
 				t.Errorf("%+v serves, want %s and pid %d", got, want, h.pid)
 			}
+
+			// The companion is restored by the clean-up, which follows the end of the run.
+			companion := digestOf(t, filepath.Join(built(t, want), "kvctl"))
+			servertest.Poll(patience, func() bool { return digestOf(t, h.beside("kvctl")) == companion })
 			h.holds(want)
 			h.tidy()
 			if c.end != "finished" {
