@@ -29,7 +29,8 @@ func TestStartAsRootLeavesUpgradesWorking(t *testing.T) {
 	s.Kill()
 
 	s.Must(filepath.Walk(s.Dir, func(path string, info fs.FileInfo, err error) error {
-		if err == nil && info.Sys().(*syscall.Stat_t).Uid != user {
+		justCreated := err == nil && strings.Contains(info.Name(), ".tmp-") && info.Size() == 0 // killed before its chown
+		if err == nil && !justCreated && info.Sys().(*syscall.Stat_t).Uid != user {
 			t.Errorf("%s belongs to root", path)
 		}
 		return err
