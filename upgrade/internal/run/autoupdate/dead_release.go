@@ -104,11 +104,12 @@ func (s *survey) fixBeginsBy(deadline time.Time) bool {
 func (s *survey) whyRunKeeps(dead string) *tracking.Waiting {
 	run := &s.run
 	working := run.Status == tracking.Working
+	rollbackRuns := working && run.Kind == tracking.KindRollback
 	installedAnyway := run.Archive.Version == dead && decide.ByOperator(run) &&
 		slices.Contains(run.Overrides, api.CheckWithdrawn)
 
 	switch {
-	case run.GoesBack() || working && run.Kind == tracking.KindRollback:
+	case run.GoesBack() || rollbackRuns:
 		return waiting(reasons.Withdrawn, "", "a rollback is in progress")
 	case working && !s.heldAutomaticUpgradeTo(dead):
 		return stays("run %s has to end first", run.ID)
