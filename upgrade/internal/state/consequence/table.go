@@ -135,20 +135,25 @@ func (f Finding) row() row {
 	case FailsHere:
 		// In a cluster, the member's role may decide which routes it serves.
 		return row{cells: in(alarm, alarm, alarm, alarm, wait), waitsIn: []Setup{Cluster}}
+
 	case Flapping:
 		return row{cells: in(wait, wait, alarm, wait, wait)}
 	case StaysUnready:
 		return row{cells: in(back, wait, back, wait, wait)}
+
 	case Crash:
 		return row{cells: in(wait, alarm, alarm, alarm, wait)}
 	case KeepsCrashing:
 		return row{cells: in(back, back, back, backIfVouched, wait)}
+
 	case Divergence:
 		return row{cells: in(back, alarm, alarm, alarm, wait)}
+
 	case LeaderFails:
 		return row{cells: in(aside, back, back, asideOrAlarm, wait)}
 	case LeaderOutage:
 		return row{cells: in(wait, asideOrAlarm, asideOrAlarm, asideOrAlarm, wait)}
+
 	case Withdrawn:
 		return row{cells: in(wait, back, back, backIfVouched, backIfVouched), sparesRollbacks: true}
 	}
