@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A Severity determines whether a failed [Check] blocks the upgrade or only warns.
+// A Severity determines whether a failed [Check] blocks the upgrade or only warns. It also rates a [Finding].
 type Severity string
 
 // These are the severities of a [Check].

@@ -109,6 +109,10 @@ type Status struct {
 
 	// Dir is the upgrade directory of the reporting member, if that is packaged. It records NoWayBack there.
 	Dir string `json:"upgrade_dir,omitempty"`
+
+	// Situation is what this status means, and what to do next. The HTTP API adds it for each caller, so it is nil in
+	// the status of an Orchestrator.
+	Situation *Situation `json:"situation,omitempty"`
 }
 
 // An Alarm is a problem with a running release or a replica that needs an operator's attention.

@@ -207,8 +207,14 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 		// The server has no room for another long poll. It says so only if nothing has changed, so this is no outage.
 		return nil, wait.For(ctx, busyRetry+retryDelay(0))
 	}
-	if err != nil || answer.status == http.StatusNotModified {
+	if err != nil {
 		return nil, err
+	}
+	if answer.status == http.StatusNotModified {
+		if w.status != nil && w.status.Waiting != nil {
+			w.etag = "" // a wait changes its meaning as it lasts, which the tag does not cover
+		}
+		return nil, nil
 	}
 
 	status := new(api.Status)
@@ -391,7 +397,16 @@ func (w *watch) isNewer(status *api.Status) bool {
 		return true
 	}
 	// These change without a new revision.
-	return localWait(status) != localWait(w.status) || analysisTag(status) != analysisTag(w.status)
+	newFacts := localWait(status) != localWait(w.status) || analysisTag(status) != analysisTag(w.status)
+	return newFacts || headline(status) != headline(w.status)
+}
+
+// headline returns the server's summary of s, which also changes as time passes, such as when a member is overdue.
+func headline(s *api.Status) string {
+	if s.Situation == nil {
+		return ""
+	}
+	return s.Situation.Headline
 }
 
 // endOutage records that server has answered with status after an outage, and returns the event that reports it.

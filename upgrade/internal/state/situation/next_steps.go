@@ -10,15 +10,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
 
-// A Step is something to do next. Steps without a command are manual, and have to be done before the commands that
-// follow them. The commands are alternatives, and the server accepts each of them. The exception is a rollback: only
-// its request verifies the previous binary and the data, and AfterRefusal has the step if that fails.
-type Step struct {
-	Text    string   `json:"text"`
-	Command []string `json:"command,omitempty"` // verb and flags; the verb File stands for an archive
-	Member  string   `json:"member,omitempty"`  // on whose machine to run it; "" for anywhere
-}
-
 const (
 	// File is the verb that installs an archive.
 	File = "FILE"

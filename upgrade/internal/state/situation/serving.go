@@ -10,18 +10,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Serving counts the members that serve clients.
-type Serving struct {
-	Count  int    `json:"count"`
-	Total  int    `json:"total"`
-	Needed int    `json:"needed"`        // MinAvailable in a fleet, and at least 1
-	Why    string `json:"why,omitempty"` // why the other members are not serving
-}
-
-func (s Serving) String() string {
-	return fmt.Sprintf("%d of %d members are serving", s.Count, s.Total)
-}
-
 // CountServing counts the members of s that serve clients, and summarizes why the others do not.
 func CountServing(s *api.Status) Serving {
 	serving := Serving{Total: len(s.Members), Needed: 1}

@@ -14,8 +14,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A State is what `status --exit-code` reports.
-type State string
+// These types are part of the status that a server sends.
+type (
+	Situation = api.Situation
+	Finding   = api.Finding
+	Step      = api.Step
+	Serving   = api.Serving
+	State     = api.State
+	Severity  = api.Severity
+)
 
 // The states. Each has one exit code.
 const (
@@ -33,10 +40,7 @@ const (
 	StateUnavailable State = "unavailable"
 )
 
-// A Severity rates a finding, with the names that the alert rules use.
-type Severity string
-
-// The severities.
+// The severities of a finding, with the names that the alert rules use.
 const (
 	Critical Severity = "critical"
 	Warning  Severity = "warning"
@@ -45,7 +49,7 @@ const (
 )
 
 // rank orders severities for sorting: Critical is highest, then Warning; Info and OK are equal.
-func (s Severity) rank() int {
+func rank(s Severity) int {
 	switch s {
 	case Critical:
 		return 2
@@ -55,35 +59,10 @@ func (s Severity) rank() int {
 	return 0
 }
 
-// A Situation is the meaning of one status. Its size does not grow with the number of members.
-type Situation struct {
-	State    State         `json:"state"`
-	Severity Severity      `json:"severity"` // of the first finding
-	Headline string        `json:"headline"` // likewise
-	Serving  Serving       `json:"serving"`
-	Left     time.Duration `json:"left_ns,omitempty"` // estimated time left; 0 if the run is blocked or over
-	Start    time.Duration `json:"start_ns"`          // how long a restart may take, for a disconnected client
-	Findings []Finding     `json:"findings"`          // the worst first; never empty
-	Next     []Step        `json:"next,omitempty"`
-}
-
 // A Document is a status with its meaning, as the API and the commands write it in JSON.
 type Document struct {
 	api.Status
 	Situation Situation `json:"situation"`
-}
-
-// A Finding is one fact that an operator should know.
-type Finding struct {
-	Topic    string   `json:"topic"`
-	Severity Severity `json:"severity"`
-	Headline string   `json:"headline"`          // without a full stop
-	Detail   string   `json:"detail,omitempty"`  // likewise
-	Members  []string `json:"members,omitempty"` // the affected members; a long list is truncated
-
-	// Then happens at Deadline unless something changes.
-	Then     string    `json:"then,omitempty"`
-	Deadline time.Time `json:"deadline,omitzero"`
 }
 
 // A moment is a status at the time at which it is judged.
@@ -132,6 +111,15 @@ func at(s *api.Status, now time.Time) *moment {
 // clock of the server.
 func Of(s *api.Status, now time.Time) Situation { return OfMember(s, now, "") }
 
+// In returns the situation that a server has sent in s. It interprets a status that has none, such as one that was read
+// from the journal.
+func In(s *api.Status) Situation {
+	if s.Situation != nil {
+		return *s.Situation
+	}
+	return Of(s, s.ObservedAt)
+}
+
 // OfMember interprets the status s for an operator: its overall state, its findings with the worst first, and the
 // suggested next steps. It ignores the problems of members other than id, unless id is empty.
 func OfMember(s *api.Status, now time.Time, id string) Situation {
@@ -160,7 +148,7 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 		result.Findings = []Finding{m.outage(result.Serving)}
 	}
 	result.Findings = append(result.Findings, m.findings()...)
-	slices.SortStableFunc(result.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
+	slices.SortStableFunc(result.Findings, func(a, b Finding) int { return rank(b.Severity) - rank(a.Severity) })
 
 	worst := result.Findings[0] // there is always a finding about the run
 	result.Severity = worst.Severity
