@@ -222,7 +222,7 @@ func (m *moment) runFinding() Finding {
 	case Cancelling(status):
 		return aboutRun(Info, title+" is being cancelled", "")
 	case Idle(*status), superseded(status):
-		return m.idleFinding()
+		return m.idleFinding(title)
 	case is(status, tracking.Staging):
 		return aboutRun(Info, "Copying "+target+" to the members", "")
 	case Staged(status) && run.Unsigned:
@@ -240,12 +240,18 @@ func (m *moment) runFinding() Finding {
 	}
 }
 
-// idleFinding describes a cluster that has no run to report.
-func (m *moment) idleFinding() Finding {
+// idleFinding describes a cluster whose last run, if any, has been removed. title names that run.
+func (m *moment) idleFinding(title string) Finding {
+	finding := aboutRun(OK, "No upgrade is in progress", "")
 	if versions := m.versions(); len(versions) > 1 {
-		return aboutRun(Warning, "The members run different versions", names(versions))
+		finding = aboutRun(Warning, "The members run different versions", "The versions in use are "+names(versions))
 	}
-	return aboutRun(OK, "No upgrade is in progress", "")
+
+	run := runOf(&m.Status)
+	if run.StartedAt != nil && value(run.Result) == tracking.EndCancelled {
+		finding.Headline = title + " was cancelled"
+	}
+	return finding
 }
 
 // workingFinding describes a run in progress. title names the run, as in "The upgrade to 1.1.0".
