@@ -80,7 +80,7 @@ func (a *Analyzer) trialLength(canary bool, began, now time.Time) (length time.D
 
 	run := &a.facts.Run
 	if c.doubtProlongsTrial(run, now) {
-		return limits.MaxTrial, "has seen failures or worse service, and is waiting for more evidence"
+		return limits.MaxTrial, "is waiting for more evidence, since the requests so far are inconclusive"
 	}
 	inOwnRun := run.Status == tracking.Working && run.Chain() == c.Run
 	if !inOwnRun {

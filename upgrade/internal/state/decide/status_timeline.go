@@ -93,9 +93,9 @@ func noteLoggedProgress(times *api.StatusTurn, line tracking.Line) {
 }
 
 // TimeLeft estimates the remaining duration of the run, excluding pauses and waits. It returns 0 if the run is not in
-// progress, or is cancelled. waves is the result of v.StatusWaves.
+// progress, is cancelled, or awaits evidence. waves is the result of v.StatusWaves.
 func (v *View) TimeLeft(waves *api.Waves) time.Duration {
-	if v.Run.Status != tracking.Working || v.Run.Wish == tracking.Cancel {
+	if v.Run.Status != tracking.Working || v.Run.Wish == tracking.Cancel || v.awaitsEvidence() {
 		return 0
 	}
 
@@ -117,6 +117,17 @@ func (v *View) TimeLeft(waves *api.Waves) time.Duration {
 	// Their canary analysis may outlast the rest of a normal turn. That overrun is added.
 	overrun := max(0, v.longestAnalysisLeft()-(perTurn-spent))
 	return max(0, left-spent) + overrun
+}
+
+// awaitsEvidence reports whether canary analysis prolongs a trial until it has more evidence. The limit of that wait is
+// no estimate, because the next few requests usually end it.
+func (v *View) awaitsEvidence() bool {
+	for _, turn := range v.Run.Turns {
+		if turn.State == tracking.Rejoining && v.hasRejoinReport(turn) && v.Reports[turn.Member].Rejoin.Awaits != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // longestUnfinishedTurn returns the age of the oldest turn that is neither accepted nor failed, or 0 if there is none.

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -69,5 +70,22 @@ func TestTimesOfManyTurns(t *testing.T) {
 		if v.statusTurn("m3") == nil {
 			t.Errorf("%d members: the turn in flight has no times, want them", members)
 		}
+	}
+}
+
+// A good release may be in doubt for a moment. The limit of that wait must not become the estimate.
+func TestNoEstimateWhileEvidenceIsAwaited(t *testing.T) {
+	v := three()
+	v.Run.Status = tracking.Working
+	v.Run.Turns = []tracking.Turn{{Member: "m2", State: tracking.Rejoining, Began: v.Now}}
+	rejoin := &runstate.Rejoin{Run: v.Run.ID, AnalyzedUntil: v.Now.Add(10 * time.Minute)}
+	v.Reports["m2"] = runstate.Report{Rejoin: rejoin}
+	if left := v.TimeLeft(nil); left < 10*time.Minute {
+		t.Errorf("a trial of a fixed length has 10m left, and the run %v", left)
+	}
+
+	rejoin.Awaits = "is waiting for more evidence"
+	if left := v.TimeLeft(nil); left != 0 {
+		t.Errorf("%v left, want no estimate", left)
 	}
 }
