@@ -72,6 +72,7 @@ func (o *Orchestrator) machineReport(ctx context.Context) (peerapi.Report, error
 		report.Journal = broken.Error()
 	}
 	report.Data = o.data.Status()
+	report.DataObstacle = o.checker.DataObstacle(ctx)
 
 	// The other fields describe the binary's file, so they stay empty if its path is unknown.
 	if o.started.Program.Path == "" {

@@ -65,6 +65,7 @@ func dataStart(version string, preview *guard.Preview) datafiles.Start {
 		Rollback:     state.IsRollback() && preview.UpgradedFrom != "",
 		Optional:     state.CopyOptional,
 		Baked:        state.Bake.HasRemoved(preview.PutBackFrom),
+		Refused:      preview.PutBackFrom != "" && state.RefusedBy == preview.PutBackFrom,
 		Vouched:      state.VouchedFor == version,
 		Strict:       state.Databases.Concerns(version),
 		Progress:     func() {},
@@ -81,8 +82,7 @@ func (s *Started) withdrawForData(err error) error {
 		failure := journal.CauseOther.Failure("was not tried, for a reason unrelated to the release: %v", err)
 		return errors.Join(err, s.guard.Withdraw(failure, excused))
 	case errors.Is(err, datafiles.ErrUnreadable):
-		failure := journal.CauseOther.Failure("refuses the data: %v", err)
-		return errors.Join(err, s.guard.Withdraw(failure, notExcused))
+		return errors.Join(err, s.guard.Withdraw(journal.DataRefused(err), notExcused))
 	}
 	return err
 }

@@ -143,8 +143,6 @@ func TestClusterRollbackPausedAndCancelled(t *testing.T) {
 		// cancelled one.
 		err = f.At("m1").Commit(t.Context(), api.CommitOptions{})
 		RefusedFor(t, err, "NotFinished")
-		_, err = f.At("m2").Rollback(t.Context(), api.RollbackOptions{})
-		RefusedFor(t, err, "OtherTarget")
 		if _, err := f.At("m2").Rollback(t.Context(), api.RollbackOptions{To: "1.1.0"}); err != nil {
 			t.Fatal(err)
 		}

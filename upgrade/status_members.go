@@ -71,6 +71,7 @@ func (o *Orchestrator) addOwnDetails(ctx context.Context, v *decide.View, member
 	member.CommittingSince = o.turn.CommittingSince()
 	member.Previous = decide.NilIfEmpty(o.binaries.PreviousVersion())
 	member.Revoked = o.trust.Revoked()
+	member.DataObstacle = o.checker.DataObstacle(ctx)
 	member.ProgramPath = o.started.Program.Path
 	member.Packaged = o.isPackaged()
 	if expiry := o.started.Certificates.Expiry(); expiry.Overdue() {
@@ -90,6 +91,7 @@ func (o *Orchestrator) addOwnDetails(ctx context.Context, v *decide.View, member
 func addReportedDetails(v *decide.View, member *StatusMember, report *peerapi.Report) {
 	member.CommittingSince = report.CommittingSince
 	member.Packaged = report.Packaged
+	member.DataObstacle = report.DataObstacle
 
 	// The state of the installed file and of the replica is shown only between runs.
 	if !decide.UnderWay(&v.Run) {

@@ -28,6 +28,16 @@ type StatusData struct {
 	Replicated bool `json:"replicated,omitempty"`
 }
 
+// A DataObstacle keeps a member's previous binary from using the application's data as they are. A rollback then needs
+// [RollbackOptions.RestoreData].
+type DataObstacle struct {
+	// Version is the version of the previous binary.
+	Version string `json:"version"`
+	// Unvouched reports that only a hook is missing to confirm that Version can read a database. Otherwise Version has
+	// refused the data, or the Readable hook has objected when it was last asked.
+	Unvouched bool `json:"unvouched,omitempty"`
+}
+
 // A DataFile describes a copy of the application's data, or data that was set aside when a copy was restored.
 type DataFile struct {
 	// Path is the location of the file or directory.

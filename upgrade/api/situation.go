@@ -68,5 +68,11 @@ type Serving struct {
 
 // String returns a sentence such as "2 of 3 members are serving".
 func (s Serving) String() string {
+	switch {
+	case s.Total == 1 && s.Count == 1:
+		return "The server is serving"
+	case s.Total == 1:
+		return "The server is not serving"
+	}
 	return fmt.Sprintf("%d of %d members are serving", s.Count, s.Total)
 }

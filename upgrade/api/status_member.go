@@ -113,6 +113,8 @@ type StatusMember struct {
 
 	// Data describes the member's application data, if the library keeps copies of it. It is nil during a run.
 	Data *StatusData `json:"data,omitempty"`
+	// DataObstacle is set if the Previous binary is known not to start with the data as they are.
+	DataObstacle *DataObstacle `json:"data_obstacle,omitempty"`
 
 	// Bake is set while the member monitors its new version after an upgrade, or if the version failed in that period.
 	// It is nil during a run.
@@ -192,6 +194,8 @@ type StatusBake struct {
 	Alarm string `json:"alarm,omitempty"`
 	// Returned reports that a rollback had restored Version, and that the member has returned to the newer binary.
 	Returned bool `json:"returned,omitempty"`
+	// NoRollback reports that Version is not rolled back automatically, for example because of the data.
+	NoRollback bool `json:"no_rollback,omitempty"`
 }
 
 // These are the values of [StatusMember.AtPath], for a member whose running binary is no longer installed.

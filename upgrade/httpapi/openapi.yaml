@@ -1134,6 +1134,7 @@ components:
         route: { type: string, description: "as in the analysis of the status, for the result of this member" }
         members: { $ref: "#/components/schemas/Texts" }
         data: { $ref: "#/components/schemas/Data" }
+        data_obstacle: { $ref: "#/components/schemas/DataObstacle" }
         room:
           type: object
           properties:
@@ -1175,6 +1176,13 @@ components:
         crashes: { type: integer }
         alarm: { type: string }
         returned: { type: boolean, description: "A rollback had restored the version, and the member has returned to the newer one" }
+        no_rollback: { type: boolean, description: The version cannot be rolled back automatically }
+    DataObstacle:
+      type: object
+      description: The previous binary is known not to start with the data as they are
+      properties:
+        version: { type: string }
+        unvouched: { type: boolean, description: Only a hook is missing to confirm that it can read a database }
     OldProcesses:
       type: array
       description: The processes that still run after a hand-over, the oldest first
@@ -1597,3 +1605,4 @@ components:
         snapshot_restore: { type: string, description: "ok or failed, if its process has restored a raft snapshot or tried to" }
         bad_tls_files: { type: boolean, description: It could not start or rejoin with its TLS files as they are now }
         data: { $ref: "#/components/schemas/Data" }
+        data_obstacle: { $ref: "#/components/schemas/DataObstacle" }

@@ -58,6 +58,13 @@ func drainUntilReboot(d *drill) {
 	d.onFix(func() { d.reboot("m2") })
 }
 
+// raiseAlarm installs a release that then crashes, though not often enough for a rollback.
+func raiseAlarm(d *drill) {
+	d.install("1.1.0")
+	d.crash("m2", 2)
+	d.crash("m3", 2)
+}
+
 func drainScenes() []adviceScene {
 	return []adviceScene{
 		{reason: reasons.Staggering, code: CodeWaiting, advice: "status --watch; cancel",
@@ -80,6 +87,16 @@ func drainScenes() []adviceScene {
 					d.Errorf("the status advises a reboot that would cost the quorum:\n%s", out.text())
 				}
 				d.fix()
+			}},
+		{name: "alarm during a drain", on: clusterOfFive, code: CodeAlarm, advice: "rollback; manual; status --watch",
+			enter: func(d *drill) {
+				raiseAlarm(d)
+				drainUntilReboot(d)
+			}},
+		{name: "alarm during a rolling restart", code: CodeAlarm, advice: "rollback; status --watch; cancel",
+			enter: func(d *drill) {
+				raiseAlarm(d)
+				d.exits(CodeOK, "restart --stagger 1m --watch=false")
 			}},
 		{reason: reasons.RequestsFail, code: CodeWaiting, advice: "manual; restart m2; resume",
 			config: withPatchableClients, enter: rebootIntoBrokenPatch,

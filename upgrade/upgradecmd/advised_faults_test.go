@@ -91,6 +91,15 @@ func (d *drill) restart(id string) {
 	d.sleep(2 * time.Second)
 }
 
+// crash crashes a member that many times, each after it has been healthy.
+func (d *drill) crash(id string, times int) {
+	for range times {
+		d.sleep(10 * time.Second)
+		d.restart(id)
+	}
+	d.sleep(10 * time.Second)
+}
+
 // editRun changes the run in the record of a cluster.
 func (d *drill) editRun(edit func(*runstate.Run)) {
 	data, revision, err := d.cluster.Record.Load(d.Context(), runstate.KeyRun)

@@ -70,6 +70,15 @@ func corruptPrevious(id, content string) func(*drill) {
 	return func(d *drill) { d.machine(id).ReplaceFile(".kvd.previous", content) }
 }
 
+// cancelRollback cancels a rollback while its first member is on trial.
+func cancelRollback(d *drill) {
+	d.install("1.1.0")
+	d.exits(CodeOK, "rollback --watch=false")
+	d.reach(reasons.Soaking)
+	d.exits(CodeOK, "cancel")
+	d.settle()
+}
+
 // rollbackScenes are those of a rollback that has started.
 func rollbackScenes() []adviceScene {
 	despite := func(damage func(*drill)) func(*drill) {
@@ -81,6 +90,22 @@ func rollbackScenes() []adviceScene {
 		}
 	}
 	return []adviceScene{
+		{name: "cancelled rollback", advice: "rollback; rollback --to 1.1.0; FILE",
+			enter: cancelRollback, verify: func(d *drill) {
+				if got := d.document().Situation.Headline; got != "The rollback to 1.0.0 was cancelled" {
+					d.Errorf("the headline is %q", got)
+				}
+				d.exits(CodeOK, "rollback --to 1.0.0")
+				d.finishesOn("1.0.0")
+			}},
+		{name: "cancelled rollback of a fleet", on: fleetOfThree, advice: "rollback; rollback --to 1.1.0; FILE",
+			enter: cancelRollback},
+		{name: "dismissed rollback", advice: "rollback; rollback --to 1.1.0; FILE",
+			enter: func(d *drill) {
+				despite(func(d *drill) { d.inject(failsRestart, "m3", "") })(d)
+				d.clearFaults()
+				d.exits(CodeOK, "unstage")
+			}},
 		{name: "rolled back", advice: "commit",
 			enter: despite(func(*drill) {})},
 		{reason: reasons.NoPrevious, code: CodeFailed, advice: "FILE; retry --forget m3; unstage",

@@ -54,7 +54,7 @@ func TestAdvisedStepsWork(t *testing.T) {
 		t.Run(strings.TrimSpace(s.reason+" "+s.name), func(t *testing.T) {
 			commands, manual := strings.CutPrefix(s.advice, manualStep)
 			for i, command := range strings.Split(strings.TrimPrefix(commands, "; "), "; ") {
-				if command != "" && (all || i == 0 || !followed[command]) {
+				if command != "" && command != manualStep && (all || i == 0 || !followed[command]) {
 					followed[command] = true
 					enginetest.InBubble(t, command, func(t *testing.T) { newDrill(t, s).follow(s, command, manual) })
 				}
@@ -98,7 +98,27 @@ func (d *drill) enter(s adviceScene) (api.Status, []situation.Step) {
 		d.Fatalf("the advice is %q, want %q for %s\n%s", got, s.advice, s.reason, d.try("status").text())
 	}
 	d.exits(s.code, "status --exit-code")
+	if s.on == standalone {
+		d.speaksOfOneServer(&doc.Situation)
+	}
 	return doc.Status, steps
+}
+
+// speaksOfOneServer fails the test if the situation of a standalone server speaks of members.
+func (d *drill) speaksOfOneServer(now *situation.Situation) {
+	texts := []string{now.Serving.String()}
+	for _, finding := range now.Findings {
+		texts = append(texts, finding.Headline, finding.Detail, finding.Then)
+	}
+	for _, step := range now.Next {
+		texts = append(texts, step.Text)
+	}
+
+	for _, text := range texts {
+		if strings.Contains(text, "member") {
+			d.Errorf("the situation of a standalone server says %q", text)
+		}
+	}
 }
 
 // observe runs the further assertions of a scene, and checks that a wait ends without a command.

@@ -128,7 +128,9 @@ func (m *Machine) Boot() *Proc {
 	p.Ctx, p.Kill = context.WithCancelCause(m.T.Context())
 	id := upgrade.Identity{Product: "kvd", Version: m.Installed()}
 	own := guard.NewStarted(guard.Identity(id))
+	var replaced atomic.Bool // the process has started another binary in its place
 	own.BootID, own.Process.Start = fmt.Sprintf("%s-boot%d", m.ID, m.Boots), func(string) error {
+		replaced.Store(true)
 		if p.Orchestrator != nil { // its goroutines end with the process
 			p.End()
 		}
@@ -195,6 +197,11 @@ func (m *Machine) Boot() *Proc {
 	}
 	if m.Edit != nil {
 		m.Edit(&c)
+	}
+	if replaced.Load() && !m.Damaged { // Edit has prepared data that this binary refuses
+		own.Trial.End()
+		p.Kill(ErrKilled)
+		return m.Boot()
 	}
 	p.Config = c
 	p.Orchestrator, err = upgrade.New(p.reconfigurable())

@@ -196,7 +196,12 @@ func (m *Monitor) undidLocalRollback(bake journal.Bake) bool {
 
 // describeFailedStart returns the alarm text for a member that has undone a local rollback.
 func (m *Monitor) describeFailedStart(bake journal.Bake) string {
-	return fmt.Sprintf("%s has failed on %s, which rolled back, but returned to it and stays there: %s; "+
-		"if a changed setting keeps %s from starting, undo the change and run rollback",
-		bake.Version, m.c.Self, bake.Barred, bake.Return.Version)
+	restored := bake.Return.Version
+	text := fmt.Sprintf("%s has failed on %s, which rolled back, but returned to it and stays there: %s",
+		bake.Version, m.c.Self, bake.Barred)
+
+	if m.c.Started.Journal.Now().RefusedBy == restored {
+		return text + "; run status for the next steps"
+	}
+	return text + "; if a changed setting keeps " + restored + " from starting, undo the change and run rollback"
 }

@@ -121,6 +121,7 @@ func (m *Monitor) Status() *api.StatusBake {
 	if bake.Watches(m.c.Started.Identity.Version) && !bake.IsWatch() {
 		left := max(m.upToDate(bake).Left, 0)
 		status.Until = time.Now().Add(left).UTC()
+		status.NoRollback = m.applicableObstacle(bake) != ""
 	}
 	return status
 }

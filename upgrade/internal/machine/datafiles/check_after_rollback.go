@@ -43,8 +43,14 @@ func (s *Set) reclaim(l layout, stored note, start Start) (err error) {
 	}
 
 	next, err := s.reviewData(l, stored, start)
-	if err != nil || next == stored {
+	if err != nil {
 		return err
+	}
+	if start.Refused && next.Outcome.State != tracking.DataReplaced {
+		next.Outcome = refused(s.Version, start.PutBackFrom)
+	}
+	if next == stored {
+		return nil
 	}
 	if err := l.writeNote(next); err != nil { // a full disk must not keep the server from starting
 		s.Logger.Warn("status will not report what happened to the data", "error", err)

@@ -16,6 +16,7 @@ type Start struct {
 	Rollback bool   // the trial belongs to a rollback
 	Optional bool   // the operator has agreed to a trial without a copy
 	Baked    bool   // PutBackFrom failed in its bake time, so the copy must not be restored
+	Refused  bool   // PutBackFrom has refused the data, and so has not changed them
 	Beside   bool   // another process is using the data
 
 	Vouched bool // a hook of the last binary has confirmed that this version can read the data

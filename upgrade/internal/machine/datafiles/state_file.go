@@ -80,6 +80,12 @@ func checked(version, other string) outcome {
 		Text: fmt.Sprintf("the data are as %s left them, and were found readable by %s", other, version)}
 }
 
+// refused returns the operator's report on a return to version, after the version other has refused its data.
+func refused(version, other string) outcome {
+	return outcome{For: version, State: tracking.DataKept,
+		Text: fmt.Sprintf("the data are as %s left them, since %s has refused to open them", version, other)}
+}
+
 // unchecked returns the operator's report on a rollback in which version has not verified data that the version other
 // may have changed. copy is the path of the earlier copy, or "".
 func (l layout) unchecked(version, other, copy string) outcome {

@@ -120,7 +120,7 @@ func (s *Started) UndoBakeFailure(cause error) error {
 		return err
 	}
 
-	why := journal.CauseOther.Failure("cannot read the data: %v", cause)
+	why := journal.DataRefused(cause).Reword("cannot read the data: %v", cause)
 	err = s.Journal.Edit(func(j *journal.Journal) { *j = j.Returning(running, s.Identity.Version, why) })
 	if err != nil {
 		return err

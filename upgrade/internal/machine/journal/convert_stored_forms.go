@@ -25,6 +25,11 @@ func decode(data []byte) (Journal, error) {
 	completeFailure(&j.Failure)
 	completeFailure(&j.Setback.Failure)
 
+	// Up to version 0.7.0, only the message says that a binary has refused the data.
+	if strings.HasPrefix(j.Why, "refuses the data: ") || strings.HasPrefix(j.Why, "cannot read the data: ") {
+		j.RefusesData = true
+	}
+
 	// Versions before 0.6.0 stored no limit for a restore or replay.
 	for _, guard := range []*Guard{j.Guard, j.LastGuard} {
 		if guard != nil && guard.Longest == 0 {

@@ -58,6 +58,20 @@ func TestStoredMessageGivesTheCause(t *testing.T) {
 	}
 }
 
+// A restored binary with library version 0.7.0 refuses the data in a message alone.
+func TestStoredMessageShowsRefusedData(t *testing.T) {
+	refuses := map[string]bool{
+		"refuses the data: bad header":       true,
+		"cannot read the data: bad header":   true,
+		"is not ready: cannot read the data": false,
+	}
+	for why, want := range refuses {
+		if j, _ := loadStored(t, storedFailure(why)); j.RefusesData != want {
+			t.Errorf("%q: RefusesData is %v, want %v", why, j.RefusesData, want)
+		}
+	}
+}
+
 func TestStoredMessageGivesTheReadyError(t *testing.T) {
 	const moreTime = " (if it is only slow, raise the server's confirm timeout)"
 	readyErr := errors.New("no database, retrying")

@@ -41,6 +41,9 @@ type Failure struct {
 	// Unexplained means that the failure rests on exits that may have been intended. Later upgrades to the binary are
 	// then not refused.
 	Unexplained bool `json:"unexplained,omitempty"`
+
+	// RefusesData means that the binary has found the data unreadable at its start, and has not changed them.
+	RefusesData bool `json:"refuses_data,omitempty"`
 }
 
 // Failure returns a Failure with cause c and a message formatted as by [fmt.Sprintf].
@@ -55,6 +58,11 @@ func NotReady(err error) Failure {
 		Cause:      CauseUnready,
 		ReadyError: archive.DigestOf([]byte(err.Error())),
 	}
+}
+
+// DataRefused returns the Failure of a binary that cannot read the data, because of err.
+func DataRefused(err error) Failure {
+	return Failure{Why: "refuses the data: " + err.Error(), Cause: CauseOther, RefusesData: true}
 }
 
 // HadReadyError reports whether the binary failed because its Ready hook returned the same error as err. If the

@@ -95,6 +95,10 @@ type Journal struct {
 
 	// VouchedFor is the version that can read the data, as a hook of the latest binary has last confirmed.
 	VouchedFor string `json:"vouched_for,omitempty"`
+	// ObjectedTo is the version that cannot read the data, as that hook has last answered.
+	ObjectedTo string `json:"objected_to,omitempty"`
+	// RefusedBy is the version that was restored since the last acceptance, and has itself refused the data.
+	RefusedBy string `json:"refused_by,omitempty"`
 
 	Bake Bake `json:"bake,omitzero"` // bake time of the most recently accepted binary
 
@@ -202,6 +206,7 @@ func (j *Journal) Accept() {
 	j.Floor = max(j.Floor, j.Counter)
 	j.Signed = j.Signed || j.NewSigned
 	j.Bake = Bake{}
+	j.RefusedBy = ""
 
 	// Acceptance clears an earlier failure of the same binary.
 	j.Failed = j.failedExcept(j.New)
@@ -218,6 +223,8 @@ func (j Journal) Closed() Journal {
 		Companions:    j.Companions,
 		Databases:     j.Databases,
 		VouchedFor:    j.VouchedFor,
+		ObjectedTo:    j.ObjectedTo,
+		RefusedBy:     j.RefusedBy,
 		Bake:          j.Bake,
 		Analysis:      j.Analysis,
 		Rollback:      j.Rollback,
@@ -265,6 +272,11 @@ func (j Journal) RolledBack(fileRemains bool) Journal {
 
 	if fileRemains && j.failedAsRollbackTarget() { // the failed binary stays the target, for another attempt
 		next.Kept = j.Kept
+	}
+
+	next.RefusedBy = ""
+	if j.IsRollback() && j.RefusesData {
+		next.RefusedBy = j.NewVersion
 	}
 
 	if j.failedInAutomaticRun() {

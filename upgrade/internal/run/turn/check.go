@@ -99,9 +99,15 @@ func (c *Checker) restartable(ctx context.Context, r *runstate.Run) error {
 // readable asks the application's Readable hook, with a time limit, whether version can read the data. The hook must be
 // set.
 func (c *Checker) readable(ctx context.Context, version string) error {
-	return c.c.readableCalls.Call(ctx, cutoff.Readable, func(ctx context.Context) error {
+	err := c.c.readableCalls.Call(ctx, cutoff.Readable, func(ctx context.Context) error {
 		return c.c.Readable(ctx, version)
 	})
+
+	answered := ctx.Err() == nil && !hookTimedOut(err) && !errors.Is(err, cutoff.ErrEarlierCall)
+	if answered && !c.Started.OutOfDescriptors() {
+		c.noteObjection(version, err != nil)
+	}
+	return err
 }
 
 // machineFor returns a description of this machine for checking whether it can install rel, which is in the store. rel

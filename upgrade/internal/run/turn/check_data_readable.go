@@ -143,3 +143,42 @@ func (c *Checker) whyUnreadableAfterEscape(ctx context.Context, version string) 
 func hookTimedOut(err error) bool {
 	return errors.Is(err, cutoff.ErrAbandoned) || errors.Is(err, context.DeadlineExceeded)
 }
+
+// noteObjection records in the journal whether the Readable hook has just found that version cannot read the data.
+func (c *Checker) noteObjection(version string, objects bool) {
+	saved := c.journal()
+	unchanged := objects == (saved.ObjectedTo == version)
+	inTurn := !saved.Idle() && !c.Started.OnTrial()
+	if unchanged || inTurn {
+		return
+	}
+
+	objectedTo := ""
+	if objects {
+		objectedTo = version
+	}
+	if err := c.Started.Journal.Note(func(j *journal.Journal) { j.ObjectedTo = objectedTo }); err != nil {
+		c.Log.Warn("cannot record in the journal whether the previous binary can read the data", "error", err)
+	}
+}
+
+// DataObstacle returns what is known to keep the previous binary from using the data as they are, or nil. Unlike
+// checkData, it calls no hook, and takes the last answer instead.
+func (c *Checker) DataObstacle(ctx context.Context) *api.DataObstacle {
+	saved := c.journal()
+	target := saved.Target()
+	if target == nil {
+		return nil
+	}
+	version := target.OldVersion
+
+	switch {
+	case saved.RefusedBy == version, saved.ObjectedTo == version && c.c.Readable != nil:
+		return &api.DataObstacle{Version: version}
+	case slices.Contains(c.skipped(nil), api.CheckDataReadable):
+		return nil
+	case c.Data.unvouched(ctx, version) != "":
+		return &api.DataObstacle{Version: version, Unvouched: true}
+	}
+	return nil
+}

@@ -233,10 +233,19 @@ func (v *View) failRolledBackTurn(turn tracking.Turn) Step {
 	step := v.FailTurn(turn, reasons.PutBack, "put back "+what)
 	run := &step.Run
 	run.Log[len(run.Log)-1].Type = LineRolledBack
-	run.Turn(turn.Member).Text = "rolled back to " + what
+	run.Turn(turn.Member).Text = v.undoingVerb() + what
 
 	v.noteVerdict(run)
 	return step
+}
+
+// undoingVerb begins the text for a member that has restored the binary from before the run, up to that binary's
+// version. After a failed rollback that is the newer one.
+func (v *View) undoingVerb() string {
+	if v.Run.Kind == tracking.KindRollback {
+		return "returned to "
+	}
+	return "rolled back to "
 }
 
 // manualInstallText returns the failure message, to follow the member's ID, for a binary that was replaced manually

@@ -210,13 +210,13 @@ func (v *View) rollbackTarget() string {
 		return "" // an operator's commit rules out a rollback
 	}
 
-	// A rollback that is queued, in progress or failed keeps its target.
+	// A rollback that is queued, in progress, failed or abandoned halfway keeps its target.
 	run := &v.Run
 	if run.GoesBack() {
 		return run.Back.To
 	}
 	rollingBack := run.Kind == tracking.KindRollback && run.Status == tracking.Working
-	if rollingBack || v.ResumesRollback() {
+	if rollingBack || v.ResumesRollback() || v.rollbackAbandoned() {
 		return run.Archive.Version
 	}
 
@@ -266,6 +266,16 @@ func (v *View) targetFromHistoryOrRebuild() string {
 // ResumesRollback reports whether a new rollback request would continue the failed rollback in the record.
 func (v *View) ResumesRollback() bool {
 	return v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Failed && v.anyHas(v.Run.Archive.Version)
+}
+
+// rollbackAbandoned reports whether the run is a rollback that was cancelled or dismissed after it had reached only some
+// of the members. The history would take its target for a release that has stopped halfway.
+func (v *View) rollbackAbandoned() bool {
+	run := &v.Run
+	if run.Status != tracking.None || finished(run) || v.Fleet { // a fleet's record names the target
+		return false
+	}
+	return v.rollbackHasTakenEffect() && v.AnyRuns(run.From)
 }
 
 // AllOnTarget reports whether all reachable members, except those in without, run the current run's target version. It

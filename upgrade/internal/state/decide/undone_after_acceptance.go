@@ -78,14 +78,10 @@ func (v *View) LostBinary() *runstate.LastWord {
 
 	var reason, text string
 	switch {
-	case v.Local.Returned:
-		// The run is a rollback. Its binary kept crashing here, so the member went back to the newer one.
+	case v.Local.Returned, v.Local.RollbackReason != "":
+		// The member has replaced the run's binary with the one from before the run.
 		reason = reasons.PutBack
-		text = fmt.Sprintf("returned to %s: %s %s", v.Local.Version, result.Version, v.Local.RollbackReason)
-	case v.Local.RollbackReason != "":
-		// The member has rolled the run's binary back locally.
-		reason = reasons.PutBack
-		text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, result.Version, v.Local.RollbackReason)
+		text = v.undoingVerb() + fmt.Sprintf("%s: %s %s", v.Local.Version, result.Version, v.Local.RollbackReason)
 	case v.Local.InstalledManually:
 		reason = reasons.WrongDigest
 		text = v.manualInstallText()

@@ -69,6 +69,8 @@ type Report struct {
 
 	// Data describes the member's application data, if the library keeps copies of it.
 	Data *api.StatusData `json:"data,omitempty"`
+	// DataObstacle is what keeps the previous binary from using the data, if anything is known to.
+	DataObstacle *api.DataObstacle `json:"data_obstacle,omitempty"`
 
 	// Room is the member's free disk space for a new archive, or nil if that is unknown.
 	Room *Room `json:"room,omitempty"`

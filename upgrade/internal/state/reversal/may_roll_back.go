@@ -105,5 +105,5 @@ func (o Occasion) obstacles() []Obstacle {
 		// Other obstacles are warnings, because nothing else may restore service.
 		return []Obstacle{NoTarget, Migrated, Barrier, Unvouched, Unreadable, Unanswered}
 	}
-	return []Obstacle{NoTarget, Migrated, Withdrawn, Diverged, Superseded, Alarmed}
+	return []Obstacle{NoTarget, Migrated, Unreadable, Withdrawn, Diverged, Superseded, Alarmed}
 }

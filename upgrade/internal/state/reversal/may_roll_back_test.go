@@ -43,7 +43,7 @@ func TestDiffersFromReleasedOnlyAsIntended(t *testing.T) {
 			AfterRollback:    !cannotReturn && !mustNotReturn,
 			OnRequest:        released(f, OnRequest) && !f[Unvouched],
 			OnPutBack:        released(f, OnPutBack) && !f[Unvouched],
-			AsAdvice:         released(f, AsAdvice) && !f[Alarmed],
+			AsAdvice:         released(f, AsAdvice) && !f[Alarmed] && !f[Unreadable],
 		}
 
 		for occasion := AtStart; occasion <= AsAdvice; occasion++ {

@@ -47,7 +47,7 @@ func (p *plan) whileRollbackHeld() {
 	if replicasDiffer(&p.Status) {
 		resumeText = "roll the others back too, if the state of " + to + " is the right one"
 	}
-	const stopHere = "stop here, to install a fixed release; changes no member"
+	const stopHere = "stop here, to install a fixed release; changes no binary"
 
 	// Resuming may cost data, so it must not be the first command in the plan.
 	hasCommand := slices.ContainsFunc(p.steps, func(s Step) bool { return len(s.Command) > 0 })
@@ -67,6 +67,12 @@ func targetIsBad(s *api.Status) bool {
 		return false
 	}
 	return AlarmOn(s.Alarms, s.Run.To) || value(s.Run.Reason) == reasons.PutBack
+}
+
+// rollbackAbandoned reports whether a rollback was cancelled or dismissed halfway, and another would finish it.
+func rollbackAbandoned(s *api.Status) bool {
+	unfinished := IsRollback(s.Run) && Idle(*s) && s.Run.Reason != nil
+	return unfinished && Target(s) == s.Run.To && anyRuns(s, s.Run.To)
 }
 
 // returnedFrom reports whether a member has undone its rollback to version.
@@ -159,5 +165,5 @@ func (p *plan) rollBackTo(version, text string) {
 	}
 
 	command := slices.Concat([]string{"rollback", "--to", version}, rollbackFlags(&p.Status, nil))
-	p.add(text, command...)
+	p.addRollback(version, step(text, command...))
 }

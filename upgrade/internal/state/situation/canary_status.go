@@ -52,7 +52,7 @@ func (m *moment) canaryFindings() []Finding {
 		add(Critical, canary.Degraded, "Canary analysis has paused the upgrade", canary.Alarm)
 	case canary.Alarm != "" && len(canary.Degraded) == 0:
 		// No member is degraded at present, so the detail says why the alarm still stands.
-		add(Critical, nil, "Canary analysis raised an alarm", canary.Alarm+"; no member has shown a recovery")
+		add(Critical, nil, "Canary analysis raised an alarm", canary.Alarm+"; no recovery has been seen")
 	case canary.Alarm != "":
 		add(Critical, canary.Degraded, "Canary analysis raised an alarm", canary.Alarm)
 	case AwaitsVerdict(status):
@@ -92,7 +92,7 @@ func (p *plan) whileHeld() {
 	}
 
 	if RollbackCancels(status) && p.rollbackAdvisable() {
-		p.add("cancel and roll back to "+Target(status), RollbackCommand(status)...)
+		p.addRollback(Target(status), step("cancel and roll back to "+Target(status), RollbackCommand(status)...))
 	} else {
 		p.add(cancelFirst, "cancel")
 	}

@@ -88,11 +88,11 @@ func holderLost(r *tracking.Restart) bool {
 func drainProgress(r *tracking.Restart) string {
 	switch {
 	case Holder(r) == "":
-		return "in progress; the member may not be stopped yet"
+		return "in progress; the server may not be stopped yet"
 	case r.Turn.State == tracking.Restarting:
-		return "waiting for the member to restart"
+		return "waiting for the server to restart"
 	}
-	return "waiting for the member's new process to stay healthy"
+	return "waiting for the new process to stay healthy"
 }
 
 // describeTurn describes the turn t of the rolling restart or drain r, which waits for nothing in particular.

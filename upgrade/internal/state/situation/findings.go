@@ -223,6 +223,8 @@ func (m *moment) runFinding() Finding {
 		return aboutRun(Info, title+" is being cancelled", "")
 	case Idle(*status), superseded(status):
 		return m.idleFinding(title)
+	case is(status, tracking.Staging) && Single(status):
+		return aboutRun(Info, "Staging "+target, "")
 	case is(status, tracking.Staging):
 		return aboutRun(Info, "Copying "+target+" to the members", "")
 	case Staged(status) && run.Unsigned:

@@ -337,7 +337,7 @@ func (m *moment) judgeFiles(member *api.StatusMember) {
 	// The status has the certificate's expiry only if the renewal is overdue.
 	if expiry := member.Certificate; expiry != nil {
 		m.report(member, Noted, Warning, "needs a new certificate: it is valid until "+formatTime(*expiry),
-			"A member cannot rejoin with an expired certificate")
+			"It cannot rejoin with an expired certificate")
 	}
 
 	if member.BadTLSFiles {

@@ -18,7 +18,6 @@ const (
 	serverReady  = api.CheckServerReady
 	nextUpgrade  = api.CheckNextUpgrade
 	dataHook     = api.CheckDataHook
-	restoreCopy  = "roll back with the copy of the data; later writes are set aside"
 	cancelFirst  = "stop the run, so that a fixed release can be installed"
 	maxLocal     = 3 // maximum number of machines for which a local command is suggested
 )
@@ -94,8 +93,10 @@ func (p *plan) addForState() {
 	case Restarts(status) && HeldMember(restart) != "":
 		p.whileMemberFails(HeldMember(restart))
 	case Restarts(status) && Holder(restart) != "":
+		p.answerAlarm()
 		p.whileReserved()
 	case Restarts(status):
+		p.answerAlarm()
 		p.whileRestarting()
 	case DownAfterRestart(status):
 		p.add(cmp.Or(restart.Do, "check the log of "+restart.Turn.Member))
@@ -108,6 +109,20 @@ func (p *plan) addForState() {
 	default:
 		p.betweenRuns()
 	}
+}
+
+// answerAlarm adds the rollback from a release that is under an alarm, which goes before any restart or drain.
+func (p *plan) answerAlarm() {
+	underAlarm := func(m api.StatusMember) bool { return AlarmOn(p.Alarms, m.Version) }
+	if !slices.ContainsFunc(p.Members, underAlarm) {
+		return
+	}
+
+	p.leaveBadVersion()
+	p.rollback()
+
+	// Only a rollback may interrupt a restart or drain.
+	p.steps = slices.DeleteFunc(p.steps, func(s Step) bool { return len(s.Command) > 0 && s.Command[0] != "rollback" })
 }
 
 // whileMemberFails adds the steps for a member that only fails its requests after a restart or reboot.
@@ -191,18 +206,20 @@ func (p *plan) rollback() {
 	if !Allows(status, "rollback") || !p.rollbackAdvisable() {
 		return
 	}
-	p.add(describeRollback(status), RollbackCommand(status)...)
+	p.addRollback(Target(status), defaultRollback(status))
 }
 
 // describeRollback returns the text of the step that rolls back to the default target.
 func describeRollback(s *api.Status) string {
 	target := Target(s)
-	upgradeSucceeded := Finished(s) && !IsRollback(s.Run) && analysis(s).Alarm == ""
+	upgradeSucceeded := Finished(s) && !IsRollback(s.Run) && len(s.Alarms) == 0
 
 	var text string
 	switch {
 	case lostRollback(s) != "":
 		text = "repeat the rollback to " + Target(s)
+	case rollbackAbandoned(s):
+		text = "finish the rollback to " + target
 	case upgradeSucceeded:
 		text = "if needed, roll back to " + target
 	default:
@@ -225,12 +242,17 @@ func (p *plan) rollbackAdvisable() bool { return p.advisable(Target(&p.Status)) 
 // advisable reports whether the status may suggest a rollback to the version target.
 func (p *plan) advisable(target string) bool {
 	status := &p.Status
-	raisedAlarm := (IsRollback(p.Run) || returnedFrom(status, target)) && AlarmOn(status.Alarms, target)
+	data := judgeData(status, target)
+
+	// If the target has only refused the data, the alarm about that says nothing against it.
+	wasRestored := IsRollback(p.Run) || returnedFrom(status, target)
+	raisedAlarm := wasRestored && AlarmOn(status.Alarms, target) && !data.unreadable
 	replacedUnderAlarm := Finished(status) && RollbackOf(status).Unhealthy == target
 
 	facts := reversal.Facts{
 		reversal.NoTarget:   target == "",
 		reversal.Migrated:   tooOld(status, target),
+		reversal.Unreadable: data.unreadable && !data.restorable(),
 		reversal.Withdrawn:  Withdrawal(status, target) != "",
 		reversal.Diverged:   cannotFollow(status),
 		reversal.Superseded: superseded(status),

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/version"
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/reversal"
 )
@@ -53,28 +52,6 @@ func Reversible(s *api.Status, m api.StatusMember) bool {
 	migratedHere := m.NoWayBack && m.Version == s.Run.To
 	migrated := migratedHere || Migration(s) != "" || tooOld(s, s.Run.From)
 	return reversal.Decide(reversal.Facts{reversal.Migrated: migrated}, reversal.OnPutBack).Allows()
-}
-
-// CanRestoreCopy reports whether m has rolled back without checking that the old version can read its data, and has a
-// pre-upgrade copy of unreplicated data. The status then suggests restoring that copy.
-func CanRestoreCopy(m api.StatusMember) bool {
-	data := m.Data
-	if data == nil || data.Replicated {
-		return false
-	}
-	return data.Outcome == tracking.DataUnchecked && data.CopyFor(m.Version) != nil
-}
-
-// hasCopy reports whether the member id has a backup of its data from version, which a rollback with --restore-data
-// could restore.
-func hasCopy(s *api.Status, id, version string) bool {
-	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		if m.ID != id || m.Data.CopyFor(version) == nil {
-			return false
-		}
-		// A backup cannot be restored for replicated data, or after an irreversible migration.
-		return !m.Data.Replicated && !m.NoWayBack
-	})
 }
 
 // RollbackWarnings returns one sentence for each known risk of the rollback target. None of them blocks a rollback,
@@ -175,8 +152,8 @@ func RollbackCommand(s *api.Status) []string {
 // or "".
 func lostRollback(s *api.Status) string { return cmp.Or(s.Fleet, &api.StatusFleet{}).LostRollback }
 
-// restoreCommand returns the rollback command that also restores the pre-upgrade data.
-func restoreCommand(s *api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
+// defaultRollback returns the step that rolls back to the default target, and leaves the data as they are.
+func defaultRollback(s *api.Status) Step { return step(describeRollback(s), RollbackCommand(s)...) }
 
 // Target returns the version that a rollback would go to; "" if there is none, or the status is stale.
 func Target(s *api.Status) string { return RollbackOf(s).To }

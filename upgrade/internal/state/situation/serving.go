@@ -74,6 +74,8 @@ func (m *moment) outage(serving Serving) Finding {
 	case migrationFailed(&m.Status):
 		version := Migration(&m.Status)
 		finding.Detail = version + " has started a schema migration (NoWayBack), and is not ready on any member"
+	case serving.Count > 0 && serving.Total == 1:
+		finding.Headline = fmt.Sprintf("Only one server is serving; at least %d must (MinAvailable)", serving.Needed)
 	case serving.Count > 0:
 		finding.Headline = fmt.Sprintf("Only %s; at least %d must (MinAvailable)", serving, serving.Needed)
 	}

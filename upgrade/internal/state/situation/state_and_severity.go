@@ -217,13 +217,13 @@ func (m *moment) stateDuringRestart() State {
 	switch {
 	case holderLost(restart):
 		return StateMemberDown
+	case restart.Waiting != nil && m.anyMemberWith(Unresponsive):
+		return StateStalled
+	case m.hasAlarm():
+		// A series of drains may last for hours, and must not hide an alarm for that long.
+		return StateAlarm
 	case restart.Waiting == nil:
 		return StateWorking
-	case m.anyMemberWith(Unresponsive):
-		return StateStalled
-	case Holder(restart) != "" && len(m.Alarms) > 0:
-		// A reservation may last for hours, and must not hide an alarm for that long.
-		return StateAlarm
 	default:
 		return StateWaiting
 	}

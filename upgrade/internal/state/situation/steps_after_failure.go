@@ -14,7 +14,7 @@ func (p *plan) afterFailure() {
 	run := p.Run
 	advice := p.adviceForFailedRun()
 	ways := advice.Then // the set of recoveries that suit this failure
-	canRetry := Allows(status, "retry") && p.whyArchiveUnusable() == ""
+	canRetry := Allows(status, "retry") && p.whyArchiveUnusable() == "" && !failsForData(status)
 	retryWords := retryCommand(status, ways)
 
 	// The commands are alternatives, with the most promising first.
@@ -43,7 +43,7 @@ func (p *plan) afterFailure() {
 	if !p.hasRollbackStep() && hasRecovery {
 		p.rollback()
 	}
-	p.add("dismiss this run; changes no member", "unstage")
+	p.add("dismiss this run; changes no binary", "unstage")
 }
 
 // adviceForFailedRun returns the advice for the reason why the run has failed. A member that has timed out and is stuck
@@ -170,8 +170,16 @@ func (p *plan) completeRollback(retry []string) {
 		p.add("roll back without "+member, command...)
 	}
 
-	if failedForData(status) && hasCopy(status, member, run.To) {
-		p.add(restoreCopy, restoreCommand(status)...)
+	if failedForData(status) {
+		p.repeatWithCopy()
+	}
+}
+
+// repeatWithCopy adds the step that repeats the failed rollback with the copies of the data, if there are any.
+func (p *plan) repeatWithCopy() {
+	if data := judgeData(&p.Status, p.Run.To); data.restorable() {
+		restore := data.withCopy(defaultRollback(&p.Status))
+		p.add(restore.Text, restore.Command...)
 	}
 }
 
@@ -205,3 +213,6 @@ func failedForData(s *api.Status) bool {
 	}
 	return false
 }
+
+// failsForData reports whether the run is a rollback that would fail again, since its target refuses the data.
+func failsForData(s *api.Status) bool { return failedForData(s) && judgeData(s, s.Run.To).unreadable }

@@ -14,7 +14,7 @@ func AfterRefusal(s api.Status, verb string, refusal *api.Refusal, excluded ...s
 	case reasons.NoPrevious, reasons.PreviousChanged, reasons.PreviousIsRunning, reasons.Committed:
 		return afterMissingBinary(&s, refusal, excluded)
 	case reasons.DataNotReadable:
-		return afterUnreadableData(&s, refusal.Member)
+		return afterUnreadableData(&s)
 	case reasons.RunInProgress:
 		return afterRunInProgress(&s, verb)
 	case reasons.AlreadyStaged:
@@ -65,13 +65,13 @@ func stepToRollBackWithout(s *api.Status, rollback *api.StatusRollback, leftOut 
 	return step("roll back without "+names(leftOut), RollbackCommand(&draft)...)
 }
 
-// afterUnreadableData returns the step after a rollback was refused because its target cannot read the data of member.
-func afterUnreadableData(s *api.Status, member string) Step {
+// afterUnreadableData returns the step after a rollback was refused because its target cannot read the data.
+func afterUnreadableData(s *api.Status) Step {
 	if Working(s) && Migration(s) == "" {
 		return step(cancelFirst, "cancel")
 	}
-	if hasCopy(s, member, RollbackOf(s).To) {
-		return step(restoreCopy, restoreCommand(s)...)
+	if data := judgeData(s, Target(s)); data.restorable() {
+		return data.withCopy(step("roll back", RollbackCommand(s)...))
 	}
 	return step("stay on this version, or install a newer release", startCommand(s, File)...)
 }

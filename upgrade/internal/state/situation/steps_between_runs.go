@@ -40,6 +40,9 @@ func (p *plan) betweenRuns() {
 		p.add("install a fixed release", p.installCommand()...)
 	case runFailed(status) && p.Run != nil && Result(status) != StateCancelled:
 		// The run has really failed. A cancelled run has the same status, but takes the default case.
+		if failsForData(status) {
+			p.repeatWithCopy()
+		}
 		p.leaveBadVersion()
 		p.afterFailure()
 	case AwaitsVerdict(status):
@@ -139,6 +142,10 @@ func (p *plan) atRest() {
 		p.afterLateRollback()
 	case p.releaseIsSuspect():
 		p.investigateRelease()
+	case rollbackAbandoned(status):
+		p.rollback()
+		p.rollBackTo(p.Run.From, "undo the rollback, and return to "+p.Run.From)
+		p.add("install the release that should run everywhere", p.installCommand()...)
 	case mixedVersions && upgradeHadFailures:
 		p.add("try the failed members again", append(p.installCommand(), "--skip-check", failedBefore)...)
 	case mixedVersions && Packaged(status):
@@ -190,8 +197,10 @@ func (p *plan) investigateRelease() {
 		p.add("check the log of " + names(alarmed))
 	}
 
+	// A fix is the alternative to a rollback that costs data.
+	p.rollback()
 	canRollBack := Allows(&p.Status, "rollback") && p.rollbackAdvisable()
-	if !canRollBack {
+	if !canRollBack || judgeData(&p.Status, Target(&p.Status)).unreadable {
 		p.add("replace the release, if at fault", p.installCommand()...)
 	}
 }

@@ -85,7 +85,7 @@ func (p *plan) replaceOrStopRun() {
 
 	p.offerRetryDuringRun()
 	if RollbackCancels(status) && p.rollbackAdvisable() {
-		p.add("cancel and roll back to "+Target(status), RollbackCommand(status)...)
+		p.addRollback(Target(status), step("cancel and roll back to "+Target(status), RollbackCommand(status)...))
 	}
 
 	// A member that is out of resources may be unable to record a cancellation.

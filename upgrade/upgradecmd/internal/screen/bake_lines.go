@@ -18,8 +18,12 @@ func bakeLines(v term.View, s *api.Status) []string {
 		return observationLines(v, s)
 	}
 
-	text := term.Clean(endsLast.Version) + " is monitored until " + v.Clock(endsLast.Until) +
-		", and rolled back if it keeps crashing or stays unhealthy"
+	text := term.Clean(endsLast.Version) + " is monitored until " + v.Clock(endsLast.Until)
+	if endsLast.NoRollback {
+		text += ", but cannot be rolled back automatically"
+	} else {
+		text += ", and rolled back if it keeps crashing or stays unhealthy"
+	}
 	if crashes := totalBakeCrashes(s); crashes > 0 {
 		text += fmt.Sprintf("; crashes so far: %d", crashes)
 	}
