@@ -100,6 +100,7 @@
 //	state/reversal                whether a binary may be rolled back, on each occasion
 //	state/finding                 the keys by which an operator accepts single findings
 //	state/situation               what a status means, and what to do next
+//	state/preview                 what a rollback would do, in words
 //	state/peerapi                 the messages between members, and a new binary's answer to the probe
 //	state/rollout                 the table of run options; parsing wave sizes and limits
 //

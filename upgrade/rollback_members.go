@@ -41,6 +41,9 @@ func (l *launcher) chooseRollbackMembers(ctx context.Context, v decide.View,
 // refuseForDrain returns refusal for a rollback that cannot do without a drained member. It first holds back the next
 // drain, so that the operator can repeat the request before that begins.
 func (l *launcher) refuseForDrain(ctx context.Context, operator string, refusal error) error {
+	if l.dry != nil {
+		return refusal
+	}
 	if err := l.o.rolling.MakeWay(ctx, operator); err != nil {
 		return err
 	}

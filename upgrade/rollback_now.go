@@ -15,7 +15,7 @@ import (
 // rollbackNow records that the upgrade in progress is cancelled and that a rollback follows, and returns the ID that
 // the rollback will have. It does not wait, because the coordinator performs both. If there is no upgrade to cancel, it
 // returns "" and no error, and the caller starts an ordinary rollback.
-func (o *Orchestrator) rollbackNow(ctx context.Context, opt api.RollbackOptions) (string, error) {
+func (o *Orchestrator) rollbackNow(ctx context.Context, opt api.RollbackOptions, dry *rehearsal) (string, error) {
 	if err := validateOptions(opt.Skip, opt.Rollout); err != nil {
 		return "", err
 	}
@@ -25,8 +25,12 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt api.RollbackOptions)
 
 	newID := runID()
 	var resultID string // of the last attempt
-	err := o.update(ctx, func(v decide.View) (next *runstate.Run, err error) {
+	err := o.updateOrRehearse(ctx, dry, func(v decide.View) (next *runstate.Run, err error) {
 		next, resultID, err = o.attemptRollbackNow(ctx, &v, newID, opt)
+		if next != nil {
+			v.Run = *next // its queued rollback determines the target
+			dry.note(api.RollbackQueued, &v, &next.Back.Rules, next.Back.Forgotten)
+		}
 		return next, err
 	})
 	if err != nil && resultID == newID { // the queued rollback was not written

@@ -36,6 +36,8 @@ import (
 // others cannot roll back without it, the refusal is Drained. You then have a minute after that member's return to
 // repeat the rollback, before another drain may begin.
 //
+// [Orchestrator.PlanRollback] previews the request.
+//
 // # Refusals
 //
 // Rollback changes nothing and returns a [*Refusal] for the same reasons as [Orchestrator.Start], and for these:
@@ -60,6 +62,11 @@ import (
 // repeated call also rolls back any member that now runs a different version, such as an excluded member that has
 // returned.
 func (o *Orchestrator) Rollback(ctx context.Context, opt api.RollbackOptions) (string, error) {
+	return o.rollback(ctx, opt, nil)
+}
+
+// rollback implements Rollback and, if dry is not nil, PlanRollback.
+func (o *Orchestrator) rollback(ctx context.Context, opt api.RollbackOptions, dry *rehearsal) (string, error) {
 	if opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
 			Message: "data cannot be restored while an upgrade is running: it is not known yet which copy to use",
@@ -70,12 +77,12 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt api.RollbackOptions) (s
 	}
 
 	// First end the run that is in the way, if the options ask for that.
-	if err := o.endHeldRollback(ctx, opt); err != nil {
+	if err := o.endHeldRollback(ctx, opt, dry); err != nil {
 		return "", err
 	}
 	if opt.Now {
 		// An empty ID without an error means that there is no upgrade to cancel, so an ordinary rollback follows.
-		if id, err := o.rollbackNow(ctx, opt); id != "" || err != nil {
+		if id, err := o.rollbackNow(ctx, opt, dry); id != "" || err != nil {
 			return id, err
 		}
 	}
@@ -93,7 +100,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt api.RollbackOptions) (s
 		To:          opt.To,
 		RestoreData: opt.RestoreData,
 	}
-	return o.launch(ctx, request, func(v decide.View) (done bool, err error) {
+	return o.launch(ctx, request, dry, func(v decide.View) (done bool, err error) {
 		return o.admitRollback(ctx, &v, opt)
 	})
 }
@@ -176,7 +183,7 @@ func refuseRollbackAfterCommit(run *runstate.Run) error {
 
 // endHeldRollback cancels a rollback that an alarm has paused, if opt.To names the version that this rollback was
 // leaving.
-func (o *Orchestrator) endHeldRollback(ctx context.Context, opt api.RollbackOptions) error {
+func (o *Orchestrator) endHeldRollback(ctx context.Context, opt api.RollbackOptions, dry *rehearsal) error {
 	if opt.To == "" {
 		return nil
 	}
@@ -186,7 +193,7 @@ func (o *Orchestrator) endHeldRollback(ctx context.Context, opt api.RollbackOpti
 		return err
 	}
 
-	return o.update(ctx, func(v decide.View) (*runstate.Run, error) {
+	return o.updateOrRehearse(ctx, dry, func(v decide.View) (*runstate.Run, error) {
 		// If the recorded run goes from a version to the same one, naming that version repeats the run.
 		reverses := opt.To == v.Run.From && opt.To != v.Run.Archive.Version
 		if !v.HeldRollback() || !reverses {

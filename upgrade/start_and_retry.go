@@ -21,7 +21,7 @@ import (
 // response. opt.Forget excludes permanently removed members, even from a run in progress.
 func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, error) {
 	request := decide.Launch{StartOptions: opt, Forget: opt.Forget}
-	return o.launch(ctx, request, func(v decide.View) (done bool, err error) {
+	return o.launch(ctx, request, nil, func(v decide.View) (done bool, err error) {
 		return o.admitStart(ctx, v, opt)
 	})
 }
@@ -83,7 +83,7 @@ func (o *Orchestrator) Retry(ctx context.Context, opt api.RetryOptions) (string,
 		Retry:        true,
 	}
 
-	return o.launch(ctx, request, func(v decide.View) (done bool, err error) {
+	return o.launch(ctx, request, nil, func(v decide.View) (done bool, err error) {
 		workingOrFinished := v.Run.Status == tracking.Working || v.Run.Status == tracking.Finished
 		switch {
 		case v.Run.Status == tracking.Working && len(opt.Forget) > 0: // the run continues, so no new one starts

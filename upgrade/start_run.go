@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
@@ -24,13 +25,17 @@ type admitFunc func(v decide.View) (done bool, err error)
 
 // launch starts the requested run and returns its ID. It implements Start, Retry and Rollback. Each attempt first calls
 // admit with the current state. If admit reports done, no run starts, and launch returns the ID of the recorded run.
-func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, admit admitFunc) (string, error) {
-	// This member starts one run at a time.
-	select {
-	case o.starting <- struct{}{}:
-		defer func() { <-o.starting }()
-	case <-ctx.Done():
-		return "", record.Unavailable(context.Cause(ctx))
+// If dry is not nil, the request is only rehearsed.
+func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, dry *rehearsal,
+	admit admitFunc) (string, error) {
+	// This member starts one run at a time. A rehearsal must not hold up a real request.
+	if dry == nil {
+		select {
+		case o.starting <- struct{}{}:
+			defer func() { <-o.starting }()
+		case <-ctx.Done():
+			return "", record.Unavailable(context.Cause(ctx))
+		}
 	}
 
 	if err := validateOptions(request.Skip, request.Rollout); err != nil {
@@ -41,14 +46,14 @@ func (o *Orchestrator) launch(ctx context.Context, request decide.Launch, admit 
 		return "", err
 	}
 
-	launcher := &launcher{o: o, admit: admit, unseenDeadline: time.Now().Add(peer.UnseenFor)}
-	err := o.update(ctx, func(v decide.View) (*runstate.Run, error) {
+	launcher := &launcher{o: o, admit: admit, dry: dry, unseenDeadline: time.Now().Add(peer.UnseenFor)}
+	err := o.updateOrRehearse(ctx, dry, func(v decide.View) (*runstate.Run, error) {
 		// An attempt adjusts its own copy of the request, so the next one starts afresh if a drain has ended meanwhile.
 		return launcher.attempt(ctx, v, request)
 	})
 
-	// No run has started if the request has failed, or if it only repeats an earlier request.
-	if err != nil || launcher.result.newID == "" {
+	// No run has started if the request has failed, is rehearsed, or only repeats an earlier request.
+	if err != nil || dry != nil || launcher.result.newID == "" {
 		return launcher.result.existingID, err
 	}
 
@@ -69,6 +74,7 @@ func validateOptions(skip []string, waves tracking.Rollout) error {
 type launcher struct {
 	o     *Orchestrator
 	admit admitFunc
+	dry   *rehearsal // nil unless the request is only previewed
 
 	// unseenDeadline ends the wait for the membership to notice members that have just returned.
 	unseenDeadline time.Time
@@ -137,7 +143,7 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 		request.Skip = decide.Union(request.Skip, v.Run.Overrides)
 	}
 
-	run, err := l.o.begin(ctx, &v, &request)
+	run, err := l.begin(ctx, &v, &request)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +164,7 @@ func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request d
 	// A rollback cancels a rolling restart or drain, and then tries again.
 	// Only a drain that has reserved a member's absence is left to continue. That member is the holder.
 	if v.Run.Restart.InProgress() && v.Holder() == "" {
-		return nil, l.preemptRestart(ctx, request.By)
+		return nil, l.preemptRestart(ctx, &v, &request)
 	}
 
 	v = v.WithoutHeldRestart()
@@ -172,19 +178,27 @@ func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request d
 		return nil, err
 	}
 
-	run, err := l.o.begin(ctx, &v, &request)
+	run, err := l.begin(ctx, &v, &request)
 	if err != nil {
 		return nil, err
 	}
 	v.NoteTrouble(&run, l.o.alarms(&v, reports))
+	l.dry.note(api.RollbackStarts, &v, &run.Rules, run.Forgotten)
 	l.noteNewRun(&v, run.ID, request.Forget)
 	return &run, nil
 }
 
 // preemptRestart cancels the rolling restart or drain in progress, and returns record.ErrRetry on success. A member may
 // just have restarted, so the membership gets time again to notice that member.
-func (l *launcher) preemptRestart(ctx context.Context, by string) error {
-	err := l.o.rolling.Preempt(ctx, by)
+// A rehearsal ends here, because the members can be checked only once the restart has ended.
+func (l *launcher) preemptRestart(ctx context.Context, v *decide.View, request *decide.Launch) error {
+	if l.dry != nil {
+		rules := tracking.Rules{Rollout: rollout.Resolve(request.Rollout, l.o.c.Rollout), RestoreData: request.RestoreData}
+		l.dry.note(api.RollbackStarts, v, &rules, request.Forget)
+		return nil
+	}
+
+	err := l.o.rolling.Preempt(ctx, request.By)
 	l.unseenDeadline = time.Now().Add(peer.UnseenFor)
 	return err
 }
@@ -225,7 +239,8 @@ const unseenRetry = peer.UnseenFor / 24
 
 // begin plans and checks the requested run, and returns it in the Working state for the caller to write. The run holds
 // all options of the request, so a single write stores them, and concurrent requests cannot mix their options.
-func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decide.Launch) (runstate.Run, error) {
+func (l *launcher) begin(ctx context.Context, v *decide.View, request *decide.Launch) (runstate.Run, error) {
+	o := l.o
 	run, release, err := o.newRun(ctx, v, *request)
 	if err != nil {
 		return run, err
@@ -241,7 +256,9 @@ func (o *Orchestrator) begin(ctx context.Context, v *decide.View, request *decid
 	if err != nil {
 		return run, err
 	}
-	o.checker.SetResult(checked)
+	if l.dry == nil {
+		o.checker.SetResult(checked)
+	}
 
 	markStarted(v, &run, request, &plan, checked.Version)
 	return run, nil

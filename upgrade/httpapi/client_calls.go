@@ -16,29 +16,52 @@ import (
 func (c *Client) Run(ctx context.Context, o api.StartOptions) (string, error) {
 	q := queryOf(rollout.Start, rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, Plan: o.Plan})
 	body := rollout.Options{Rollout: o.Rollout, PauseAfter: max(o.PauseAfter, 0), BakeTime: o.BakeTime}
-	return c.begin(ctx, "run", q, body)
+	return c.begin(ctx, runRequest("run", q, body))
 }
 
 // Retry starts a new run that continues a failed upgrade or rollback, and returns its ID.
 func (c *Client) Retry(ctx context.Context, o api.RetryOptions) (string, error) {
 	q := queryOf(rollout.Retry, rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage})
-	return c.begin(ctx, "retry", q, rollout.Options{})
+	return c.begin(ctx, runRequest("retry", q, rollout.Options{}))
 }
 
 // Rollback starts a rollback to the previous version, and returns the ID of that run.
 func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, error) {
-	q := queryOf(rollout.Rollback,
-		rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, To: o.To, Now: o.Now})
-	return c.begin(ctx, "rollback", q, rollout.Options{Rollout: o.Rollout, RestoreData: o.RestoreData})
+	return c.begin(ctx, rollbackRequest("rollback", &o))
 }
 
-// begin asks a server to start an upgrade, retry or rollback, as route selects, and returns the ID of that run. New
-// options belong in body: a server that does not know one then refuses the request, instead of ignoring the option.
-func (c *Client) begin(ctx context.Context, route string, query url.Values, body rollout.Options) (string, error) {
-	q := request{method: http.MethodPost, path: "system/upgrade/" + route, query: query, changes: true}
+// PlanRollback returns what Rollback would do, or its refusal. It changes nothing. A server of library version 0.7.0
+// refuses with [ReasonNoSuchPath].
+func (c *Client) PlanRollback(ctx context.Context, o api.RollbackOptions) (api.RollbackPlan, error) {
+	var plan api.RollbackPlan
+	answer, err := c.ask(ctx, rollbackRequest("rollback/plan", &o))
+	if err != nil {
+		return plan, err
+	}
+	err = answer.decode(&plan)
+	return plan, err
+}
+
+// rollbackRequest returns the request to route with the options of a rollback.
+func rollbackRequest(route string, o *api.RollbackOptions) request {
+	q := queryOf(rollout.Rollback,
+		rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, To: o.To, Now: o.Now})
+	return runRequest(route, q, rollout.Options{Rollout: o.Rollout, RestoreData: o.RestoreData})
+}
+
+// runRequest returns the request to route with the options of a run. New options belong in body: a server that does
+// not know one then refuses the request, instead of ignoring the option.
+func runRequest(route string, query url.Values, body rollout.Options) request {
+	q := request{method: http.MethodPost, path: "system/upgrade/" + route, query: query}
 	if data, _ := json.Marshal(body); string(data) != "{}" {
 		q.body = data
 	}
+	return q
+}
+
+// begin sends q, which starts an upgrade, retry or rollback, and returns the ID of that run.
+func (c *Client) begin(ctx context.Context, q request) (string, error) {
+	q.changes = true
 	a, err := c.ask(ctx, q)
 	return a.header.Get(headerRun), err
 }

@@ -80,6 +80,9 @@ type Upgrader interface {
 	// run is in progress succeeds.
 	Rollback(ctx context.Context, o api.RollbackOptions) (run string, err error)
 
+	// PlanRollback returns what Rollback would do, or its refusal. It changes nothing.
+	PlanRollback(ctx context.Context, o api.RollbackOptions) (api.RollbackPlan, error)
+
 	// Commit finalizes an upgrade, so that the members delete their previous binaries. It returns once the decision is
 	// stored, and is idempotent.
 	Commit(ctx context.Context, o api.CommitOptions) error

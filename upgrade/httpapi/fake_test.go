@@ -136,6 +136,15 @@ func (f *fake) Rollback(_ context.Context, o api.RollbackOptions) (string, error
 	return "r3", f.called("rollback")
 }
 
+func (f *fake) PlanRollback(_ context.Context, o api.RollbackOptions) (api.RollbackPlan, error) {
+	f.mu.Lock()
+	f.rollback = o
+	f.mu.Unlock()
+
+	moves := []api.RollbackMove{{From: "2", To: "1", Members: []string{"m1"}}}
+	return api.RollbackPlan{Action: api.RollbackStarts, To: "1", Moves: moves}, f.called("plan rollback")
+}
+
 func (f *fake) Commit(_ context.Context, o api.CommitOptions) error {
 	f.mu.Lock()
 	f.commit = o

@@ -224,6 +224,29 @@ paths:
       responses:
         "202": { $ref: "#/components/responses/Begun" }
         default: { $ref: "#/components/responses/Refused" }
+  /system/upgrade/rollback/plan:
+    post:
+      summary: Preview a rollback
+      description: >-
+        Takes the options and needs the rights of a rollback, and responds with what that would do, or with its
+        refusal. Changes nothing. Library version 0.7.0 responds with 404.
+      parameters:
+        - { name: now, in: query, allowEmptyValue: true, schema: { $ref: "#/components/schemas/Flag" } }
+        - { name: to, in: query, schema: { type: string } }
+        - { name: restore-data, in: query, allowEmptyValue: true, schema: { $ref: "#/components/schemas/Flag" } }
+        - $ref: "#/components/parameters/Skip"
+        - $ref: "#/components/parameters/Forget"
+        - $ref: "#/components/parameters/AllowOutage"
+      requestBody:
+        description: The same as the query, and rollout
+        content:
+          application/json: { schema: { $ref: "#/components/schemas/Rollback" } }
+      responses:
+        "200":
+          description: The rollback would be accepted
+          content:
+            application/json: { schema: { $ref: "#/components/schemas/RollbackPlan" } }
+        default: { $ref: "#/components/responses/Refused" }
   /system/upgrade/commit:
     post:
       summary: Give up the way back
@@ -1062,6 +1085,26 @@ components:
             reason: { type: string }
             message: { type: string }
             remedy: { type: string }
+    RollbackPlan:
+      type: object
+      required: [action]
+      properties:
+        action:
+          type: string
+          description: "start; queue, which first cancels the upgrade in progress; or none, if nothing would change"
+        to: { type: string, description: Send it with the rollback to get no other version }
+        moves:
+          type: array
+          items:
+            type: object
+            properties:
+              from: { type: string }
+              members: { type: array, items: { type: string } }
+              to: { type: string }
+        effects: { type: array, items: { type: string }, description: "Who rolls back, who stays, and what else changes" }
+        data: { type: array, items: { type: string }, description: The data that would be replaced by a copy }
+        warnings: { type: array, items: { type: string } }
+        risky: { type: boolean, description: A warning needs a confirmation of its own }
     PlanReport:
       type: object
       required: [id, to, ready]

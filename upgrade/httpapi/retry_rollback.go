@@ -1,6 +1,10 @@
 package httpapi
 
-import "github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+import (
+	"net/http"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+)
 
 // retry serves POST retry, which continues a failed upgrade or rollback, and responds with the ID of the new run.
 func (h *Handler) retry(c *call) (reply, error) {
@@ -16,15 +20,33 @@ func (h *Handler) retry(c *call) (reply, error) {
 	return runReply(run), nil
 }
 
-func (h *Handler) rollback(c *call) (reply, error) {
+// rollbackOptions returns the options of a rollback, or a refusal if the caller lacks a right that they need.
+func (h *Handler) rollbackOptions(c *call) (rollout.Options, error) {
 	o, err := h.runOptions(c, rollout.Rollback)
+	if err == nil && o.Now { // this also cancels the upgrade in progress
+		err = h.permit(c.r, endpoint{rights: []Right{RightAbort}})
+	}
+	return o, err
+}
+
+// planRollback serves POST rollback/plan, which responds with what POST rollback would do, or with its refusal.
+func (h *Handler) planRollback(c *call) (reply, error) {
+	o, err := h.rollbackOptions(c)
 	if err != nil {
 		return reply{}, err
 	}
-	if o.Now { // this also cancels the upgrade in progress
-		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
-			return reply{}, err
-		}
+	plan, err := h.c.Upgrader.PlanRollback(c.r.Context(), o.ForRollback(o.To))
+	if err != nil {
+		return reply{}, err
+	}
+	return jsonReply(http.StatusOK, plan), nil
+}
+
+// rollback serves POST rollback, and responds with the ID of the run.
+func (h *Handler) rollback(c *call) (reply, error) {
+	o, err := h.rollbackOptions(c)
+	if err != nil {
+		return reply{}, err
 	}
 	run, err := h.c.Upgrader.Rollback(c.r.Context(), o.ForRollback(o.To))
 	if err != nil {

@@ -31,6 +31,10 @@ func (h *Handler) actionRoutes() map[string]resource {
 	latest := changeEndpoint(withoutWriteTimeout(h.latest), optionsOf(rollout.Latest), RightStage, RightRun)
 	auto := changeEndpoint(withoutWriteTimeout(h.auto), optionsOf(rollout.Auto), RightStage, RightRun)
 
+	// The preview changes nothing, but starts the previous binaries. It has a path of its own, because an older server
+	// must not take it for the request.
+	planRollback := endpoint{rights: []Right{RightRun}, serve: h.planRollback, inputs: optionsOf(rollout.Rollback)}
+
 	return map[string]resource{
 		"system/upgrade": onPost(changeEndpoint(h.stageAndStart, upload, RightStage, RightRun)),
 		"system/upgrade/stage": upgradeResource(map[string]endpoint{
@@ -48,6 +52,7 @@ func (h *Handler) actionRoutes() map[string]resource {
 		"system/upgrade/latest":   onPost(latest),
 		"system/upgrade/auto":     onPost(auto),
 
+		"system/upgrade/rollback/plan":    onPost(planRollback),
 		"system/upgrade/schema-unchanged": onPost(changeEndpoint(h.schemaUnchanged, version, RightAbort, RightRun)),
 
 		drainPath: onPost(changeEndpoint(h.drain, ownBody, RightRun)),

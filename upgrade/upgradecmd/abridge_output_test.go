@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/preview"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -94,7 +95,7 @@ func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 			"finished": c.status("finished", c.n, 0, false), "tolerated": c.status("finished", c.n, 0, true),
 		} {
 			fits("status, "+state, statusOf(v, s), statusOf(plain, s))
-			fits("question, "+state, nil, append(previewRollback(&s).text(&s), screen.MemberStatesText(&s), cancelConsequences(&s), screen.RunningText(&s),
+			fits("question, "+state, nil, append(preview.Rollback(&s, preview.Estimate(&s, &api.RollbackOptions{}), nil).Effects, screen.MemberStatesText(&s), cancelConsequences(&s), screen.RunningText(&s),
 				strings.Join(situation.RollbackWarnings(&s), " ")))
 			if situation.Ended(&s) {
 				fits("result, "+state, screen.EndingText(v, &s), screen.EndingText(plain, &s))

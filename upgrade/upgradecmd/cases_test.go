@@ -85,6 +85,21 @@ func isPaused(s *script) {
 	s.Begin.Status["actions"] = []any{"resume", "unstage"}
 }
 
+// previewRefuses returns change, followed by making the server refuse the preview of a rollback. change may be nil.
+func previewRefuses(change func(*script), reason, member, message string) func(*script) {
+	return func(s *script) {
+		if change != nil {
+			change(s)
+		}
+		s.Refuse = map[string]httpapi.Error{"rollback/plan": {
+			Type: string(upgrade.Conflict), Code: 409, Reason: reason, Member: member, Messages: []string{message},
+		}}
+	}
+}
+
+// isCommitted makes the server refuse the preview of a rollback because of a commit.
+var isCommitted = previewRefuses(nil, "Committed", "", "the upgrade was committed by jane at 2026-11-22T12:01:53Z")
+
 func refusePause(s *script) {
 	s.Refuse = map[string]httpapi.Error{"pause": {Model: "system", Key: "upgrade", Type: string(upgrade.Conflict), Code: 409,
 		Messages: []string{"run 7K3F is finished; only a run in progress can be paused or resumed"}, Reason: "NotWorking", Remedy: "look at its status"}}

@@ -20,6 +20,7 @@ type client interface {
 	Run(ctx context.Context, o api.StartOptions) (string, error)
 	Retry(ctx context.Context, o api.RetryOptions) (string, error)
 	Rollback(ctx context.Context, o api.RollbackOptions) (string, error)
+	PlanRollback(ctx context.Context, o api.RollbackOptions) (api.RollbackPlan, error)
 	Restart(ctx context.Context, o api.RestartOptions) (string, error)
 	Drain(ctx context.Context, o api.DrainOptions) error
 	CancelRestart(ctx context.Context, id string) error

@@ -125,6 +125,11 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 	})
 }
 
+// committedText says who committed run, and when. The run must be committed.
+func committedText(run *api.StatusRun) string {
+	return "the version was committed" + screen.ByWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)
+}
+
 // inBakeTime reports whether the member is within the bake time of its release.
 func inBakeTime(member api.StatusMember) bool {
 	return member.Bake != nil && !member.Bake.Until.IsZero()

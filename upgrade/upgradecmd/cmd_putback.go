@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/preview"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -279,7 +280,7 @@ func (s *session) confirmPutBack(ctx context.Context, plan *putback.Plan) error 
 	paragraphs := []string{putBackEffect(plan) + " " + starterText(plan)}
 
 	if plan.Copy != nil {
-		text := screen.RestoreText("", *plan.Copy)
+		text := term.Clean(preview.RestoreText("", *plan.Copy))
 		paragraphs = append(paragraphs, text)
 		required += "\n" + text
 		s.printIfUnprompted(text)

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/barrier"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/preview"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -101,8 +102,9 @@ func (s *session) warnAboutRestart(now *api.Status, opts *api.RestartOptions, ch
 	if !now.Startable {
 		s.warn(noStartableHookText(now))
 	}
-	for _, warning := range restartWarnings(checks, restartEffectsCheck) {
-		s.warn(warning)
+	effects := slices.DeleteFunc(checks, func(c api.Check) bool { return c.ID != preview.CheckRestartEffects })
+	for _, warning := range preview.CheckWarnings(effects) {
+		s.warn(term.Clean(warning))
 	}
 }
 

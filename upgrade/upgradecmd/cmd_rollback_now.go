@@ -1,28 +1,19 @@
 package upgradecmd
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// rollbackNow asks the server to cancel the upgrade in progress and then roll it back. The server performs both steps,
-// so the command need not keep running.
-func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) error {
-	alreadyRequested := situation.PendingRollback(&before) != nil
-	if alreadyRequested {
-		s.warnRollbackPending()
-	} else if err := s.confirmRollbackNow(ctx, c, &before); err != nil {
-		return err
-	}
-
-	id, err := s.requestRollbackNow(ctx, c, &before)
+// rollbackNow asks the server to cancel the upgrade in progress and then roll back to the version to. The server
+// performs both steps, so the command need not keep running.
+func (s *session) rollbackNow(ctx context.Context, c client, before api.Status, to string) error {
+	id, err := s.requestRollbackNow(ctx, c, &before, to)
 	if err != nil {
 		return err
 	}
@@ -54,10 +45,10 @@ func withPendingRollback(status api.Status, rollback *api.StatusBack) api.Status
 }
 
 // requestRollbackNow sends the request to cancel the upgrade and roll it back, and returns the ID of the resulting run.
-func (s *session) requestRollbackNow(ctx context.Context, c client, before *api.Status) (string, error) {
+func (s *session) requestRollbackNow(ctx context.Context, c client, before *api.Status, to string) (string, error) {
 	s.onInterrupt("Whether the rollback has started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("cancelling")
-	opts := s.runOptions.ForRollback(situation.Target(before))
+	opts := s.runOptions.ForRollback(to)
 	opts.Now = true // also when joining a pending rollback without --now
 	opts.RestoreData = false
 
@@ -86,39 +77,4 @@ func (s *session) reportNothingToRollBack(before api.Status) error {
 		s.printText(func(v term.View) []string { return furtherLines(v, &before) })
 	}
 	return nil
-}
-
-// confirmRollbackNow asks the operator to confirm "rollback --now", which cancels the upgrade in progress and then
-// reverts the members that were already upgraded.
-func (s *session) confirmRollbackNow(ctx context.Context, c client, before *api.Status) error {
-	// Do not prompt for a rollback that is bound to fail. With --yes there is no prompt, so the server gets to refuse.
-	if err := s.foreseenRefusal(before); err != nil && !s.yes {
-		return err
-	}
-	s.warnOfTarget(before)
-	s.warnOfRestart(ctx, c)
-
-	effect := s.rollbackNowEffect(before)
-	name := term.ShortRun(before.Run.ID)
-	return s.confirm(ctx, confirmation{
-		required:     "run " + name + " is running; confirmation is required to cancel it and roll back",
-		withYesIntro: "To confirm without a terminal",
-		consequences: []string{"Run " + name + " is running" + screen.MemberStatesText(before) + ".", effect},
-		question:     "Cancel it and roll back? [y/N] ",
-		ifDeclined:   "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
-	})
-}
-
-// rollbackNowEffect describes what "rollback --now" does to the upgrade in before.
-func (s *session) rollbackNowEffect(before *api.Status) string {
-	to := cmp.Or(term.Clean(deref(before.Run.BackTo)), "the previous version")
-	if situation.Single(before) {
-		return "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
-	}
-
-	// The rollback inherits the waves and limits of the upgrade, except where flags override them.
-	settings := rollout.Resolve(s.runOptions.Rollout, situation.Rollout(before))
-	pace := cmp.Or(screen.WithFlags(settings), ", one at a time")
-	return "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
-		term.Clean(before.Run.To) + " roll back to " + to + pace + "."
 }

@@ -17,7 +17,7 @@ import (
 type followUp struct {
 	begin func(context.Context, client) (run string, err error)
 	// The version changes to report, where the record does not show them.
-	moves []move
+	moves []api.RollbackMove
 	// describe turns a copy of the previous run into a description of the new one. of is the previous run's ID, or nil
 	// if it is unknown.
 	describe      func(run *api.StatusRun, of *string)
@@ -89,7 +89,7 @@ func (f followUp) newRun(id string, previous *api.StatusRun) *api.StatusRun {
 // watchFollowUp watches run, a retry or rollback that has just started, from its first event to its end. It reports the
 // start, with moves, as soon as the watch is connected. before is the status from before the request.
 func (s *session) watchFollowUp(ctx context.Context, c client, before api.Status, run *api.StatusRun,
-	moves []move) error {
+	moves []api.RollbackMove) error {
 	before.Run = run
 	before.Status = string(tracking.Working)
 
@@ -164,7 +164,7 @@ func (s *session) reportExcluded(ctx context.Context, c client, excluded []strin
 
 // reportRun prints that run has started, with the details that are known. For a rollback, moves lists the members'
 // version changes.
-func (s *session) reportRun(run *api.StatusRun, moves []move, status *api.Status) {
+func (s *session) reportRun(run *api.StatusRun, moves []api.RollbackMove, status *api.Status) {
 	text := "the upgrade"
 	fields := map[string]any{}
 	if run.ID != "" {
@@ -186,12 +186,8 @@ func (s *session) reportRun(run *api.StatusRun, moves []move, status *api.Status
 	}
 
 	if len(moves) > 0 {
-		moveFields := make([]map[string]any, len(moves))
-		for i, group := range moves {
-			moveFields[i] = group.fields()
-		}
 		text += ", back " + movesText(status, moves)
-		fields["back"] = moveFields
+		fields["back"] = moves
 	}
 
 	s.done("started", text+screen.WithFlags(s.runOptions.Rollout), fields)

@@ -136,7 +136,7 @@ func TestGolden(t *testing.T) {
 		{"rollback-unasked", setup{script: "cluster-finished", args: []string{"upgrade", "rollback", "--watch", "--forget", "m3", "--skip-check", "dir-space", "--allow-outage"}}, CodeUsage},
 		{"rollback-now-tty", setup{script: "cluster-working", width: 80, stdin: "y\n", change: backNow, args: []string{"upgrade", "rollback", "--now", "--watch"}}, CodeOK},
 		{"status-going-back", setup{script: "cluster-working", width: 80, change: stillCancelling, args: []string{"upgrade", "status"}}, CodeOK},
-		{"rollback-committed", setup{script: "cluster-committed", width: 80, args: []string{"upgrade", "rollback"}}, CodeRefused},
+		{"rollback-committed", setup{script: "cluster-committed", width: 80, change: isCommitted, args: []string{"upgrade", "rollback"}}, CodeRefused},
 		{"rollback-refused", setup{script: "cluster-finished", width: 80, change: refuseRollback, args: []string{"upgrade", "rollback", "--yes"}}, CodeRefused},
 		{"rollback-refused-json", setup{script: "cluster-finished", change: refuseRollback, args: append(js, "upgrade", "rollback", "--yes")}, CodeRefused},
 		{"rollback-help", setup{args: []string{"upgrade", "rollback", "--help"}}, CodeOK},

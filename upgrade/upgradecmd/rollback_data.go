@@ -2,13 +2,12 @@ package upgradecmd
 
 import (
 	"context"
-	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/preview"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
-	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // onlyData reports whether rollback --restore-data only has to restore the pre-upgrade copy of the data, because the
@@ -33,7 +32,8 @@ func (s *session) rollbackStaysOn(before *api.Status, running string) bool {
 	case running:
 		return true
 	case "": // the default target applies, if there is one and it is not reached yet
-		return situation.Target(before) == "" || s.nothingToAsk(before)
+		reached := preview.Estimate(before, &api.RollbackOptions{}).Action == api.RollbackRepeats
+		return reached || situation.Target(before) == ""
 	}
 	return false
 }
@@ -71,41 +71,4 @@ func (s *session) isLocalStandalone(ctx context.Context, status *api.Status) boo
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	return anyAnswers(s.askEndpoints(ctx), status.ProgramPath)
-}
-
-// lacksCopy returns a refusal if --restore-data is set, but the status shows a member without the required data copy.
-func (s *session) lacksCopy(before *api.Status) error {
-	// Only --restore-data needs copies. While an archive is staged, this command leaves the check to the server.
-	if !s.runOptions.RestoreData || situation.Staged(before) {
-		return nil
-	}
-
-	for _, member := range before.Members {
-		// A member that does not respond cannot report its copies, and --forget excludes a member from the rollback.
-		if !member.Healthy || slices.Contains(s.runOptions.Forget, member.ID) {
-			continue
-		}
-
-		to := versionNeedingCopy(before, &member)
-		if to != "" && member.Data.CopyFor(to) == nil {
-			return &api.Refusal{
-				Kind:    api.NotReady,
-				Reason:  reasons.NoCopy,
-				Member:  member.ID,
-				Message: term.Clean(member.ID) + " has no copy of its data for " + term.Clean(to),
-				Remedy:  "roll back without --" + restoreFlag + ", or restore a backup manually",
-			}
-		}
-	}
-	return nil
-}
-
-// versionNeedingCopy returns the version for which member needs a copy of its data in a rollback, or "" if it would not
-// roll back. Only a member whose previous version is the target does.
-func versionNeedingCopy(before *api.Status, member *api.StatusMember) string {
-	target := situation.Target(before)
-	if deref(member.Previous) != target {
-		return ""
-	}
-	return target
 }

@@ -102,7 +102,7 @@ func TestRollbackNow(t *testing.T) {
 			[]string{"nothing left to roll back: provd 4.11.2 on m1 m2 m3. -- exit"}, 1},
 		{"unstage meanwhile", "", stillCancelling, "unstage --yes", CodeRefused, []string{one, "then cancel it"}, 0},
 		{"start meanwhile", "", stillCancelling, "start", CodeRefused, []string{one, "wait until that is done"}, 0},
-		{"without --now", "", backNow, "rollback --yes", CodeRefused, []string{"(RunInProgress)", "cancel it and roll back:  provd upgrade rollback --now"}, 0},
+		{"without --now", "", previewRefuses(backNow, "RunInProgress", "", "a run is installing"), "rollback --yes", CodeRefused, []string{"(RunInProgress)", "cancel it and roll back:  provd upgrade rollback --now"}, 0},
 	} {
 		r := run(t, setup{script: "cluster-working", width: 120, stdin: c.stdin, change: c.change, args: append([]string{"upgrade"}, strings.Fields(c.args)...)})
 		text := r.text()

@@ -1,156 +1,114 @@
 package upgradecmd
 
 import (
-	"slices"
-	"strings"
+	"context"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/preview"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A rollbackPreview describes what a rollback would do to each member.
-type rollbackPreview struct {
-	to         string // the target version; "" if there is none
-	moves      []move
-	onTarget   []string // members that already run the target
-	noPrevious []string // members that are not known to have the previous binary
-}
-
-// A move is a group of members that roll back from the same version to the same version.
-type move struct {
-	from, to string
-	members  []string
-}
-
-// fields returns the JSON output for m.
-func (m move) fields() map[string]any {
-	return map[string]any{"from": m.from, "to": m.to, "members": m.members}
-}
-
-// previewRollback groups the members of s for the confirmation prompt of a rollback: those that would change version,
-// those that already run the target, and those not known to have its binary.
-func previewRollback(s *api.Status) rollbackPreview {
-	preview := rollbackPreview{to: term.Clean(situation.Target(s))}
-	rollsBack := screen.SetOf(s.Rollback.Members)
-
-	for _, member := range s.Members {
-		if situation.Excluded(s, &member) {
-			continue
-		}
-		id := term.Clean(member.ID)
-		running := screen.VersionOf(&member)
-
-		switch {
-		case rollsBack[member.ID] && preview.to != "":
-			preview.moves = addMove(s, preview.moves, id, running, preview.to)
-		case member.Version != "" && running == preview.to:
-			preview.onTarget = append(preview.onTarget, id)
-		default:
-			preview.noPrevious = append(preview.noPrevious, id)
-		}
-	}
-	return preview
-}
-
-// addMove adds the member id of the cluster s to a group in moves that has its versions, or else to a new group.
-func addMove(s *api.Status, moves []move, id, from, to string) []move {
-	matches := func(m move) bool { return m.from == from && m.to == to }
-
-	// A small cluster keeps the members' order, so only the last group may grow. A large one is grouped by versions.
-	group := len(moves) - 1
-	if situation.Large(s) {
-		group = slices.IndexFunc(moves, matches)
+// previewRollback returns the server's preview of the rollback, or its refusal. If the server gives neither, the
+// preview is an estimate from the status before.
+func (s *session) previewRollback(ctx context.Context, c client, before *api.Status) (api.RollbackPlan, error) {
+	// Nobody reads the preview before a confirmed rollback starts, so it must not delay that for long.
+	limited := ctx
+	if s.yes {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, preview.CheckTime)
+		defer cancel()
 	}
 
-	if group >= 0 && matches(moves[group]) {
-		moves[group].members = append(moves[group].members, id)
-		return moves
+	s.reporter.Doing("checking")
+	opts := s.runOptions.ForRollback(s.runOptions.To)
+	plan, err := c.PlanRollback(limited, opts)
+	if err == nil && plan.Action == api.RollbackQueued && !situation.RollbackCancels(before) {
+		*before, err = c.Status(ctx) // the upgrade has started since
+		return plan, err
 	}
-	return append(moves, move{from: from, to: to, members: []string{id}})
+	if err == nil || ctx.Err() != nil || refusesRollback(err) {
+		return plan, err
+	}
+
+	// Whatever else fails the preview must not prevent the request, such as a server of library version 0.7.0.
+	decision := preview.Estimate(before, &opts)
+	if limited.Err() != nil {
+		s.warn(preview.Unchecked)
+		return preview.Rollback(before, decision, nil), nil
+	}
+	return preview.Rollback(before, decision, s.checkBriefly(ctx, c)), nil
 }
 
-// text describes the rollback for the confirmation prompt, as a list of paragraphs.
-func (p rollbackPreview) text(s *api.Status) []string {
-	if situation.Large(s) {
-		return []string{p.summary(s)}
+// refusesRollback reports whether err, the error of a preview, is the server's decision against the rollback. A drained
+// member is none, because the request waits for it.
+func refusesRollback(err error) bool {
+	refusal := asRefusal(err)
+	if refusal == nil || refusal.Reason == reasons.Drained {
+		return false
 	}
-
-	var sentences []string
-	for _, group := range p.moves {
-		who := screen.AndList(group.members)
-		if situation.Single(s) {
-			who = "the server"
-		}
-		sentences = append(sentences, "This rolls "+who+" from "+group.from+" back to "+group.to+".")
-	}
-
-	if p.undoesLastRollback(s) {
-		sentences = append(sentences, "That undoes the last rollback.")
-	}
-
-	if len(p.onTarget) > 0 {
-		runs := screen.Verb(p.onTarget, " runs ", " run ")
-		sentences = append(sentences, screen.AndList(p.onTarget)+runs+p.to+" already.")
-	}
-
-	sentences = append(sentences, p.leftBehind(s)...)
-	return []string{strings.Join(sentences, " ")}
+	return refusal.Kind == api.Conflict || refusal.Kind == api.NotReady || refusal.Kind == api.Invalid
 }
 
-// undoesLastRollback reports whether the last run in s was a rollback, and p leaves the version that it restored.
-func (p rollbackPreview) undoesLastRollback(s *api.Status) bool {
-	followsRollback := situation.Idle(*s) && situation.IsRollback(s.Run)
-	return followsRollback && len(p.moves) > 0 && p.moves[0].from == term.Clean(s.Run.To)
+// confirmRollback shows plan, and asks the operator to confirm it, unless it changes nothing.
+func (s *session) confirmRollback(ctx context.Context, before *api.Status, plan *api.RollbackPlan) error {
+	if plan.Action == api.RollbackRepeats {
+		return nil
+	}
+	for _, warning := range plan.Warnings {
+		s.warn(term.Clean(warning))
+	}
+
+	prompt := s.rollbackPrompt(before, plan)
+	prompt.withYesIntro = "To confirm without a terminal"
+	prompt.consequences = append(prompt.consequences, screen.Cleaned(plan.Effects)...)
+
+	// The effects on the data are shown in any case: in the prompt, in the error without a terminal, or with --yes.
+	for _, text := range screen.FirstOf(s.outView(0), screen.Cleaned(plan.Data)) {
+		prompt.consequences = append(prompt.consequences, text)
+		prompt.required += "\n" + text
+		s.printIfUnprompted(text)
+	}
+
+	if err := s.confirm(ctx, prompt); err != nil || !plan.Risky {
+		return err
+	}
+	return s.confirmRestart(ctx)
 }
 
-// leftBehind returns sentences about the members of s that cannot roll back, or may be unable to.
-func (p rollbackPreview) leftBehind(s *api.Status) []string {
-	var sentences []string
-	for _, member := range s.Members {
-		id := term.Clean(member.ID)
-		switch {
-		case slices.Contains(s.Rollback.Cannot, member.ID):
-			running := screen.VersionOf(&member)
-			sentences = append(sentences, id+" cannot roll back to "+p.to+", and stays on "+running+".")
-		case slices.Contains(p.noPrevious, id):
-			sentences = append(sentences, id+" has not reported its version.")
+// rollbackPrompt returns the question for the action of plan.
+func (s *session) rollbackPrompt(before *api.Status, plan *api.RollbackPlan) confirmation {
+	if plan.Action == api.RollbackQueued {
+		name := term.ShortRun(before.Run.ID)
+		return confirmation{
+			required:     "run " + name + " is running; confirmation is required to cancel it and roll back",
+			consequences: []string{"Run " + name + " is running" + screen.MemberStatesText(before) + "."},
+			question:     "Cancel it and roll back? [y/N] ",
+			ifDeclined:   "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 		}
 	}
-	return sentences
-}
 
-// summary describes the rollback of a large cluster, with counts instead of names.
-func (p rollbackPreview) summary(s *api.Status) string {
-	var moves []string
-	for _, group := range p.moves {
-		moves = append(moves, screen.CountOf(s, group.members)+" from "+group.from+" back to "+group.to)
+	required := "confirmation is required to roll back"
+	if len(plan.Moves) > 0 {
+		required += term.Clean(" from " + plan.Moves[0].From + " to " + plan.To)
 	}
-
-	var sentences []string
-	if len(moves) > 0 {
-		sentences = append(sentences, "This rolls "+screen.PartsOf(s, moves, ", ")+".")
+	return confirmation{
+		required:   required,
+		question:   "Roll back? [y/N] ",
+		ifDeclined: "to roll back later:  " + s.rollbackHint(),
 	}
-	if len(p.onTarget) > 0 {
-		runs := screen.Verb(p.onTarget, " runs ", " run ")
-		sentences = append(sentences, screen.CountOf(s, p.onTarget)+runs+p.to+" already.")
-	}
-	if len(p.noPrevious) > 0 {
-		sentences = append(sentences, screen.Abridged(p.noPrevious)+screen.Verb(p.noPrevious, " is", " are")+
-			" not known to keep "+p.to+", and cannot roll back.")
-	}
-	return strings.Join(sentences, " ")
 }
 
 // movesText describes on one line which members roll back from and to which versions.
-func movesText(s *api.Status, moves []move) string {
+func movesText(s *api.Status, moves []api.RollbackMove) string {
 	parts := make([]string, len(moves))
-	for i, group := range moves {
-		parts[i] = "from " + group.from + " to " + group.to
+	for i, move := range moves {
+		parts[i] = "from " + move.From + " to " + move.To
 		if !situation.Single(s) {
-			parts[i] += " on " + screen.CountOf(s, group.members)
+			parts[i] += " on " + screen.CountOf(s, move.Members)
 		}
 	}
-	return screen.PartsOf(s, parts, ", ")
+	return term.Clean(screen.PartsOf(s, parts, ", "))
 }

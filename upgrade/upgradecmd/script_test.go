@@ -36,7 +36,9 @@ type script struct {
 	Verify string           `json:"verify"` // how long the reply to an upload takes
 	Slow   string           // how long a cancellation takes to be answered
 	Refuse map[string]httpapi.Error
-	Past   []tracking.Ending
+
+	Preview *api.RollbackPlan // nil for a server that has none
+	Past    []tracking.Ending
 
 	OldMember string // the member that reports no library version
 

@@ -26,7 +26,7 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	f.mu.Lock()
 	f.asked = append(f.asked, r.Method+" "+r.URL.Path)
 	f.tokens = append(f.tokens, r.Header.Get("Authorization"))
-	if r.Method != http.MethodGet {
+	if r.Method != http.MethodGet && verbOf(r) != "rollback/plan" {
 		f.notes = append(f.notes, verbOf(r)+" "+r.Header.Get("Upgrade-Local-User")+" "+r.Header.Get("Upgrade-Reason"))
 	}
 	hangs := f.hangs[member12(r.URL.Host)]
@@ -48,6 +48,13 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		return reply(http.StatusOK, f.script.Check, ""), nil
 	case "plan":
 		return reply(http.StatusOK, f.script.Plan, ""), nil
+	case "rollback/plan":
+		if f.script.Preview == nil { // as library version 0.7.0 does
+			no := httpapi.Error{Code: http.StatusNotFound, Type: string(api.NotFound), Reason: httpapi.ReasonNoSuchPath,
+				Messages: []string{"nothing is served here"}}
+			return reply(no.Code, no, ""), nil
+		}
+		return reply(http.StatusOK, f.script.Preview, ""), nil
 	case "auto":
 		return reply(http.StatusOK, api.FeedPolicy{}, ""), nil
 	case "history":

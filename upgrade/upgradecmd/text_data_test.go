@@ -37,7 +37,6 @@ func TestDataOnScreens(t *testing.T) {
 		{"rollback --restore-data", withData, true, CodeOK,
 			[]string{"The data on m3 is replaced by its copy /srv/db.copy.4.11.2 (2.0 kB"}},
 		{"rollback --restore-data --to 4.12.0", withData, true, CodeRefused, []string{"(RolledBack)", "put-back --restore-data"}},
-		{"rollback --restore-data", nil, true, CodeRefused, []string{"has no copy of its data"}},
 		{"rollback --restore-data --now", withData, true, CodeUsage, []string{"cannot be combined"}},
 	} {
 		t.Run(c.args, func(t *testing.T) {

@@ -1,16 +1,12 @@
 package upgradecmd
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
@@ -73,78 +69,6 @@ func TestAdvice(t *testing.T) {
 	r = run(t, setup{script: "cluster-finished", width: 120, change: unready, args: []string{"upgrade", "rollback", "--yes"}})
 	if text := r.text(); !strings.Contains(text, "  do     after the fix:  provd upgrade rollback\n") {
 		t.Errorf("no way on:\n%s", text)
-	}
-}
-
-// After a rollback is committed, there is no rollback target.
-func TestRollbackAfterItsCommit(t *testing.T) {
-	back := func(s *script) { s.Begin.Run["kind"], s.Begin.Run["archive_digest"] = "rollback", "" }
-	r := run(t, setup{script: "cluster-committed", width: 80, change: back, args: []string{"upgrade", "rollback", "--yes"}})
-	if text := r.text(); r.code != CodeRefused || !strings.Contains(text, "(Committed)") || strings.Contains(text, "already") {
-		t.Errorf("exit code %d\n%s", r.code, text)
-	}
-}
-
-// The preview of a rollback accounts for every member that is not excluded.
-func TestPreviewRollback(t *testing.T) {
-	tests := []struct {
-		name     string
-		versions []string // of m1, m2 and so on
-		status   string
-		run      *api.StatusRun
-		rollback api.StatusRollback
-		want     string
-	}{
-		{
-			name:     "all",
-			versions: []string{"2", "2"},
-			rollback: api.StatusRollback{To: "1", Members: []string{"m1", "m2"}},
-			want:     "This rolls m1 and m2 from 2 back to 1.",
-		},
-		{
-			name:     "some",
-			versions: []string{"1", "2"},
-			rollback: api.StatusRollback{To: "1", Members: []string{"m2"}},
-			want:     "This rolls m2 from 2 back to 1. m1 runs 1 already.",
-		},
-		{
-			name:     "different versions",
-			versions: []string{"3", "2", "2"},
-			rollback: api.StatusRollback{To: "1", Members: []string{"m1", "m2", "m3"}},
-			want:     "This rolls m1 from 3 back to 1. This rolls m2 and m3 from 2 back to 1.",
-		},
-		{
-			name:     "one cannot, and one is unknown",
-			versions: []string{"2", "2", ""},
-			rollback: api.StatusRollback{To: "1", Members: []string{"m1"}, Cannot: []string{"m2"}},
-			want: "This rolls m1 from 2 back to 1. m2 cannot roll back to 1, and stays on 2. " +
-				"m3 has not reported its version.",
-		},
-		{
-			name:     "after a rollback that was removed",
-			versions: []string{"1", "2"},
-			status:   "none",
-			run:      &api.StatusRun{Kind: "rollback", From: "2", To: "1"},
-			rollback: api.StatusRollback{To: "2", Members: []string{"m1"}},
-			want:     "This rolls m1 from 1 back to 2. That undoes the last rollback. m2 runs 2 already.",
-		},
-		{
-			name:     "without an excluded member",
-			versions: []string{"2", "2", "2"},
-			status:   "failed",
-			run:      &api.StatusRun{Kind: "upgrade", From: "1", To: "2", Forgotten: []string{"m3"}},
-			rollback: api.StatusRollback{To: "1", Members: []string{"m1", "m2"}},
-			want:     "This rolls m1 and m2 from 2 back to 1.",
-		},
-	}
-	for _, test := range tests {
-		s := upgrade.Status{Status: test.status, Run: test.run, Rollback: &test.rollback}
-		for i, version := range test.versions {
-			s.Members = append(s.Members, upgrade.StatusMember{ID: fmt.Sprint("m", i+1), Version: version})
-		}
-		if diff := cmp.Diff([]string{test.want}, previewRollback(&s).text(&s)); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", test.name, diff)
-		}
 	}
 }
 

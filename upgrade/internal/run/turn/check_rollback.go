@@ -68,9 +68,8 @@ func (c *Checker) checkRollback(ctx context.Context, v *decide.View, rollback ru
 	// A rollback restores the binary that is selected as the previous one, so the check selects the target.
 	to := rollback.Archive.Version
 	selectedBefore := c.Binaries.PreviousVersion()
-	if to == decide.LastGood(&v.Run) && to != selectedBefore {
-		// The target is the last good release, which is kept because of an alarm. A mere check must not make it the
-		// target of automatic rollbacks, so undo the selection afterward.
+	if to != selectedBefore && selectedBefore != "" {
+		// A mere check, as for a preview, must not change the target of automatic rollbacks. The turn selects it again.
 		defer c.selectTarget(context.WithoutCancel(ctx), v, selectedBefore)
 	}
 	c.selectTarget(ctx, v, to)

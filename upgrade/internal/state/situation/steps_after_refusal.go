@@ -37,6 +37,11 @@ func afterMissingBinary(s *api.Status, refusal *api.Refusal, excluded []string) 
 		return stepToRollBackWithout(s, rollback, leftOut)
 	}
 
+	// The only target may be a release that was rolled back, which has to be named.
+	if rollback.To == "" && len(rollback.ByName) > 0 && len(rollback.Cannot) == 0 {
+		return step("if you want it again", "rollback", "--to", rollback.ByName[0])
+	}
+
 	// A fleet can also roll back from an archive.
 	nobodyHasTarget := rollback.To != "" && len(rollback.Members) == 0
 	if s.Fleet != nil && nobodyHasTarget && refusal.Reason == reasons.NoPrevious {

@@ -110,23 +110,3 @@ func dataPlain(v term.View, s *api.Status) (lines []string) {
 	}
 	return lines
 }
-
-// RestoreText explains what happens to the current data when the copy f is restored. where is "" or " on ID".
-func RestoreText(where string, f api.DataFile) string {
-	text := "The data" + where + " is replaced by its copy " + fileText(f) + "."
-	if f.Size == 0 {
-		return text + " That copy is EMPTY: all data is set aside, and kept until a commit."
-	}
-	return text + " Later writes are set aside, and kept until a commit."
-}
-
-// RestoreTexts returns a warning for each member whose data is replaced by its pre-upgrade copy, in a rollback with
-// --restore-data to the version to.
-func RestoreTexts(s *api.Status, to string) (texts []string) {
-	for _, m := range s.Members {
-		if dataCopy := m.Data.CopyFor(to); dataCopy != nil && deref(m.Previous) == to {
-			texts = append(texts, RestoreText(onMember(s, &m), *dataCopy))
-		}
-	}
-	return texts
-}

@@ -2,8 +2,12 @@ package upgradecmd
 
 import (
 	"maps"
+	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // setRollbackTarget makes the scripted server report a rollback target.
@@ -70,13 +74,14 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		{"its question", "rollback", hotfixFailed, true, CodeOK, "rolls m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
 		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixFailed(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" },
 			false, CodeOK, "nothing to roll back To roll back to 4.11.2: provd upgrade rollback", "now=1"},
-		{"another target", "rollback --yes --to 4.12.0", hotfixFailed, false, CodeRefused, "goes to 4.11.2, not to 4.12.0", ""},
 		{"no terminal", "rollback --to 4.11.2", hotfixFailed, false, CodeUsage, "rollback --yes --to 4.11.2", ""},
 		{"staged", "rollback", isStaged, true, CodeOK, "The staged archive of 4.12.1 is removed.", "to=4.11.2"},
-		{"no target", "rollback", m2Drifts, true, CodeRefused, "there is no rollback target", ""},
+		{"no target", "rollback", previewRefuses(m2Drifts, "NoPrevious", "", "no member keeps one"), true,
+			CodeRefused, "no member keeps one", ""},
 
 		{"replaced, status", "status", m3Replaced, false, CodeOK, "next provd upgrade rollback --forget m3", ""},
-		{"replaced, refused unasked", "rollback", m3Replaced, true, CodeRefused, "rollback --to 4.11.2 --forget m3", ""},
+		{"replaced, refused unasked", "rollback", previewRefuses(m3Replaced, "NoPrevious", "m3", "m3 lacks it"), true,
+			CodeRefused, "rollback --to 4.11.2 --forget m3", ""},
 		{"replaced, left out", "rollback --forget m3", m3Replaced, true, CodeOK,
 			"m3 cannot roll back to 4.11.2, and stays on 4.12.0.", "forget=m3&to=4.11.2"},
 		{"replaced, the result", "status --watch", leftOut, true, CodeOK,
@@ -108,6 +113,50 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 				t.Errorf("asked %q, want %q", got, want)
 			}
 		})
+	}
+}
+
+// The command shows the server's preview, whatever the status suggests, and escapes it.
+func TestRollbackShowsThePreview(t *testing.T) {
+	previews := func(s *script) {
+		s.Preview = &api.RollbackPlan{
+			Action:   api.RollbackStarts,
+			To:       "4.9.0",
+			Effects:  []string{"An effect\x1b[2J."},
+			Data:     []string{"A price\x1b[2J."},
+			Warnings: []string{"A risk\x1b[2J."},
+			Risky:    true,
+		}
+	}
+
+	r := run(t, setup{script: "cluster-finished", change: previews, width: 80, stdin: "y\ny\n", args: upgradeWords("rollback")})
+	for _, want := range []string{"An effect", "A price", "A risk"} {
+		if !strings.Contains(r.text(), want) {
+			t.Errorf("no %q:\n%s", want, r.text())
+		}
+	}
+	if strings.Contains(r.text(), "\x1b[2J") || strings.Join(r.server.queries, " ") != "rollback?to=4.9.0" {
+		t.Errorf("asked %q:\n%q", r.server.queries, r.text())
+	}
+
+	// The risk gets a question of its own.
+	r = run(t, setup{script: "cluster-finished", change: previews, width: 80, stdin: "y\nn\n", args: upgradeWords("rollback")})
+	if r.code != CodeRefused || len(r.server.queries) > 0 {
+		t.Errorf("asked %q:\n%s", r.server.queries, r.text())
+	}
+}
+
+// Only a decision against the rollback stops the command, and no other failure of the preview.
+func TestRollbackWithoutAPreview(t *testing.T) {
+	for _, code := range []int{http.StatusForbidden, http.StatusNotFound, http.StatusInternalServerError} {
+		proxy := func(s *script) {
+			hotfixFailed(s)
+			s.Refuse = map[string]httpapi.Error{"rollback/plan": {Code: code}}
+		}
+		r := run(t, setup{script: "cluster-finished", change: proxy, args: upgradeWords("rollback --yes")})
+		if r.code != CodeOK {
+			t.Errorf("after %d:\n%s", code, r.text())
+		}
 	}
 }
 

@@ -1,0 +1,86 @@
+package preview
+
+import (
+	"slices"
+
+	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+)
+
+// Estimate returns what status suggests that the server decides about the request opt, if it accepts that. It predicts
+// no refusal, since the request itself brings that.
+func Estimate(status *api.Status, opt *api.RollbackOptions) *Decision {
+	decision := &Decision{Excluded: opt.Forget, Rollout: opt.Rollout, RestoreData: opt.RestoreData}
+	decision.estimateTarget(status, opt.To)
+
+	switch {
+	case opt.Now && situation.RollbackCancels(status):
+		decision.Action = api.RollbackQueued
+		decision.Rollout = rollout.Resolve(opt.Rollout, situation.Rollout(status))
+	case repeatsRollback(status, opt.To), opt.Now && isUndone(status, opt.To):
+		decision.Action = api.RollbackRepeats
+	default:
+		decision.Action = api.RollbackStarts
+	}
+	return decision
+}
+
+// estimateTarget sets the target and the members. named is the version that the operator has named, or "".
+func (d *Decision) estimateTarget(status *api.Status, named string) {
+	usual := situation.RollbackOf(status)
+	if named == "" && usual.Forward {
+		return // only the operator may name a newer version, and a request names the target of its preview
+	}
+
+	if named == "" || named == usual.To {
+		d.To = usual.To
+		if d.To != "" {
+			d.Members = usual.Members
+			d.Cannot = usual.Cannot
+		}
+		return
+	}
+
+	d.To = named
+	for _, member := range status.Members {
+		if member.Version != named && !situation.Excluded(status, &member) {
+			d.Members = append(d.Members, member.ID)
+		}
+	}
+}
+
+// repeatsRollback reports whether a request for the version named, which may be "", only repeats the last run.
+func repeatsRollback(status *api.Status, named string) bool {
+	run := status.Run
+	if !situation.IsRollback(run) {
+		return false
+	}
+
+	namesOther := named != "" && named != run.To
+	if situation.Working(status) {
+		return !namesOther || !situation.Held(status) // a rollback that an alarm holds can be reversed
+	}
+	if namesOther || !situation.Finished(status) || run.CommittedAt != nil {
+		return false
+	}
+
+	allRolledBack := len(situation.RollbackOf(status).Members) == 0 && status.Versions[run.To] > 0
+	return allRolledBack || situation.Further(status)
+}
+
+// isUndone reports whether the last run is an upgrade that has left no member on its version, and a member runs the
+// version named, unless that is "".
+func isUndone(status *api.Status, named string) bool {
+	run := status.Run
+	if run == nil || situation.IsRollback(run) {
+		return false
+	}
+	if status.Fleet != nil && situation.Finished(status) {
+		return false // a fleet may have lost a later upgrade
+	}
+
+	undone := run.StartedAt != nil && run.From != run.To && !situation.Undoes(status)
+	runsNamed := slices.ContainsFunc(status.Members, func(m api.StatusMember) bool { return m.Version == named })
+	return undone && (named == "" || runsNamed)
+}
