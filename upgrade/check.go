@@ -78,12 +78,16 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt api.CheckOptions) (api.
 	}
 	opt.Skip = o.checker.Skipped(&view, opt)
 
+	if opt.Head == nil {
+		opt.Forget = view.ExcludedAtStart(opt.Forget)
+	}
+
 	// Excluded members count as down for the quorum, so check the quorum first. Then remove them from the view, because
 	// they take no part in any other check.
 	if err := view.CheckExcludable(opt.Forget); err != nil {
 		return api.CheckReport{}, err
 	}
-	quorum := checkQuorum(&view, opt)
+	quorum := o.checkQuorum(&view, opt)
 	view = view.Without(opt.Forget)
 
 	// whyNotChecked gives the reason for each member that has not checked its own machine.
@@ -92,6 +96,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt api.CheckOptions) (api.
 		return api.CheckReport{}, err
 	}
 	report.Members = appendMemberBriefs(report.Members, &view)
+	report.Excluded = opt.Forget
 
 	// Add the checks of the cluster as a whole.
 	checks := slices.Concat(report.Checks, o.checkCluster(ctx, &view, quorum, unseen, whyNotChecked))

@@ -62,12 +62,35 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *runst
 	// Add the checks of all members that take part.
 	members := participants.Members
 	checks = append(checks, o.peers.CheckReady(ctx, members, request.Skip)...)
+	if request.Retry {
+		checks = append(checks, o.checkOthersForRetry(ctx, &participants, run, &request)...)
+	}
 
 	certificates := o.peers.CheckCertificates(ctx, members, o.longestRun(v))
 	precheck.Skip(certificates, request.Skip)
 	checks = append(checks, certificates...)
 
 	return ownSummary, precheck.Refuse(checks)
+}
+
+// checkOthersForRetry returns the checks of the other members' machines for run, a retry. A first attempt leaves them to
+// the run. A retry that failed there would replace the failed run, which has the evidence of the cause.
+func (o *Orchestrator) checkOthersForRetry(ctx context.Context, v *decide.View, run *runstate.Run,
+	request *decide.Launch) []api.Check {
+	if v.FetchesByWave() {
+		return nil // the others check their machines only in their waves
+	}
+
+	opt := api.CheckOptions{Here: true, Skip: turn.WaiveIfAutomatic(request.By, request.Skip)}
+	checks, _ := o.peers.Check(ctx, v, opt, nil) // a member without results checks itself in the run
+
+	checks = slices.DeleteFunc(checks, func(check api.Check) bool {
+		upgraded := v.Reports[check.Member].Version == run.Archive.Version
+		mayLackArchive := check.ID == api.CheckContents // the run makes the member fetch it again
+		checkedAlready := check.ID == precheck.ServerReady || check.ID == precheck.Journal
+		return upgraded || mayLackArchive || checkedAlready
+	})
+	return v.ExcuseMembers(checks, run.Rules.Rollout)
 }
 
 // skipsFailingMember reports whether this member's checks have a blocking failure, and a fleet's run with these waves

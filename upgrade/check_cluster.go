@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,20 +10,23 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 // checkCluster returns the checks of the cluster as a whole: health, leader, quorum and leadership transfer. They name
 // no member, because every member computes the same ones. A standalone server is checked only for duplicate IDs.
 //
+// quorum is the result of checkQuorum. It is nil for a standalone server, but not if exclusions leave v one member.
 // unseen lists the members that respond although the membership reports them unhealthy. unchecked maps each member that
 // has not run its own checks to the reason.
 func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum []api.Check, unseen []string,
 	unchecked map[string]string) []api.Check {
-	if v.Standalone() {
+	if quorum == nil {
 		return checkDistinct(v) // clones count as one member
 	}
 
@@ -116,11 +120,30 @@ func checkMembersChecked(v *decide.View, unchecked map[string]string) api.Check 
 }
 
 // checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
-func checkQuorum(v *decide.View, opt api.CheckOptions) []api.Check {
+// The check also fails if a start with these options would be refused for the number of members that are up.
+func (o *Orchestrator) checkQuorum(v *decide.View, opt api.CheckOptions) []api.Check {
+	if v.Standalone() {
+		return nil
+	}
+
 	checks := v.QuorumChecks(opt.AllowOutage) // a single check, which assumes that all members are up
-	if checks[0].Result == api.Pass {
-		noteMembersDown(&checks[0], v.Without(opt.Forget).Members)
-		requireQuorumWithoutExcluded(&checks[0], v, opt)
+	quorum := &checks[0]
+	if quorum.Result == api.Pass {
+		noteMembersDown(quorum, v.Without(opt.Forget).Members)
+		requireQuorumWithoutExcluded(quorum, v, opt)
+	}
+	if quorum.Result == api.Fail {
+		return checks
+	}
+
+	// These are the conditions of Start itself. Another check reports the members that do not answer.
+	request := decide.Launch{StartOptions: StartOptions{AllowOutage: opt.AllowOutage}, Forget: opt.Forget}
+	err := cmp.Or(v.Startable(request), v.WithinMaxDown(rollout.Resolve(opt.Rollout, o.c.Rollout), ""))
+	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Reason != reasons.MemberUnhealthy {
+		quorum.Result = api.Fail
+		quorum.Title = "No member can restart now."
+		quorum.Seen = refusal.Message
+		quorum.Fix.Text = refusal.Remedy
 	}
 	return checks
 }

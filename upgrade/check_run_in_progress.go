@@ -87,7 +87,7 @@ func whyRunIsNoObstacle(v *decide.View, opt api.CheckOptions, rel *archive.Relea
 }
 
 // blockingRunRemedy reports whether the status of run blocks the request opt, and what the operator can do about that.
-// A run in progress blocks every request, and a staged archive only the upload of another.
+// A run or an upload in progress blocks every request, and a staged archive only the upload of another.
 func blockingRunRemedy(run *runstate.Run, opt api.CheckOptions) (remedy string, blocks bool) {
 	isUpload := opt.Head != nil
 	switch {
@@ -95,7 +95,7 @@ func blockingRunRemedy(run *runstate.Run, opt api.CheckOptions) (remedy string, 
 		return "wait until it has ended, or cancel it", true
 	case isUpload && run.Status == tracking.Staged:
 		return "start it, or remove it with unstage", true
-	case isUpload && run.Status == tracking.Staging:
+	case run.Status == tracking.Staging:
 		return "wait until it is staged, or remove it with unstage", true
 	}
 	return "", false

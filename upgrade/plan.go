@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -49,8 +50,10 @@ func (o *Orchestrator) Plan(ctx context.Context, opt api.CheckOptions) (api.Plan
 		rules.Rollout.FetchByWave = true
 	}
 
+	opt.Forget = checked.Excluded
 	p := &planner{o: o, view: &view, opt: opt, rules: rules, checked: checked}
 	p.describeRelease()
+	p.findAbsent()
 	p.noTransfer = errors.Is(o.probeLeadershipTransfer(ctx, &view), errors.ErrUnsupported)
 	p.listSteps()
 	p.report.Waves = planWaves(view, rules, opt, p.pending)
@@ -79,7 +82,8 @@ type planner struct {
 	opt        api.CheckOptions
 	rules      tracking.Rules
 	checked    api.CheckReport
-	noTransfer bool // leadership cannot be transferred
+	noTransfer bool     // leadership cannot be transferred
+	absent     []string // the members that are down, and that the run does without
 
 	report  api.PlanReport
 	skipped map[string]bool // the members that fail their checks, and that the run would skip
@@ -90,12 +94,13 @@ type planner struct {
 func (p *planner) describeRelease() {
 	release := p.checked.Archive
 	p.report = api.PlanReport{
-		Product: p.checked.Product,
-		To:      p.view.Run.Archive.Version,
-		Ready:   p.checked.Ready,
-		Archive: release,
-		Fleet:   p.view.Fleet,
-		Limits:  api.PlanLimits{Member: p.o.c.MemberTimeout, MinHealthy: p.o.c.MinHealthy},
+		Product:  p.checked.Product,
+		Excluded: p.checked.Excluded,
+		To:       p.view.Run.Archive.Version,
+		Ready:    p.checked.Ready,
+		Archive:  release,
+		Fleet:    p.view.Fleet,
+		Limits:   api.PlanLimits{Member: p.o.c.MemberTimeout, MinHealthy: p.o.c.MinHealthy},
 	}
 
 	if release != nil {
@@ -114,11 +119,22 @@ func (p *planner) describeRelease() {
 	p.report.Voters, p.report.Quorum = p.view.Voters()
 }
 
-// listSteps adds a step for each member to the report, in the order of their turns. It sets p.skipped and p.pending.
+// findAbsent sets p.absent. A fleet does without any member that is down, and a cluster only without excluded ones.
+func (p *planner) findAbsent() {
+	for _, m := range p.view.Members {
+		id := string(m.ID)
+		if !p.view.Healthy(id) && (p.view.Fleet || slices.Contains(p.report.Excluded, id)) {
+			p.absent = append(p.absent, id)
+		}
+	}
+}
+
+// listSteps adds a step for each participant to the report, in the order of their turns. It sets p.skipped and p.pending.
 func (p *planner) listSteps() {
 	p.skipped = decide.Excused(p.checked.Checks)
 
-	for i, m := range p.view.Order(p.rules.Rollout) {
+	participants := p.view.Without(p.report.Excluded)
+	for i, m := range participants.Order(p.rules.Rollout) {
 		member := p.view.StatusMember(m)
 		memberReport := p.view.Reports[member.ID]
 		isFirst := i == 0
@@ -130,7 +146,7 @@ func (p *planner) listSteps() {
 			To:      p.report.To,
 			Now:     member.Program,
 			Then:    targetDigest(p.checked, memberReport),
-			Because: p.view.OrderReason(m, isFirst, p.noTransfer),
+			Because: p.view.OrderReason(m, isFirst, p.noTransfer, p.absent...),
 		}
 		if memberReport.Last != nil {
 			step.Last = memberReport.Last.Took
@@ -184,11 +200,15 @@ func (p *planner) describeRestarts() {
 	case p.view.Standalone():
 		report.Cost = p.o.standaloneCost()
 	default:
-		report.Cost = p.view.ClientImpact(p.pending, atOnce, p.o.c.Restart.Name, p.noTransfer)
+		report.Cost = p.view.ClientImpact(p.pending, atOnce, p.o.c.Restart.Name, p.noTransfer, p.absent...)
 		report.WayBack += " on every member"
 		if !p.view.Fleet {
 			report.Cost = append(report.Cost, p.describeClusterTrials()...)
 		}
+	}
+
+	if len(report.Excluded) > 0 {
+		report.Cost = append(report.Cost, "excluded, and not upgraded: "+humanize.List(report.Excluded, 3))
 	}
 }
 

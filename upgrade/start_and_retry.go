@@ -72,7 +72,8 @@ func (o *Orchestrator) admitStart(ctx context.Context, v decide.View, opt StartO
 
 // Retry repeats a failed upgrade or rollback as a new run, and returns its ID. Members that already run the target
 // version are skipped, and the others are checked again first. Retry is refused for the same reasons as
-// [Orchestrator.Start]. If the retry is already in progress or has finished, its ID is returned again.
+// [Orchestrator.Start], and if a check fails on any member; the failed run then stays as it is. If the retry is already
+// in progress or has finished, its ID is returned again.
 //
 // With opt.Forget, Retry may also be called during a run, which then stops waiting for those members. If one of them
 // died during its turn, the run ends; call Retry again to continue without it.

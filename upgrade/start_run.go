@@ -3,7 +3,6 @@ package upgrade
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -125,11 +124,7 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 
 	l.o.peers.Libraries(ctx, &v, v.MemberIDs())
 
-	// Members that the operator excluded when staging stay excluded, unless they can take part by now.
-	startsStaged := v.Run.Status == tracking.Staged
-	if startsStaged {
-		request.Forget = decide.Union(request.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.CanTakePart))
-	}
+	request.Forget = v.ExcludedAtStart(request.Forget)
 	if err := v.Without(request.Forget).RequireLibraries(); err != nil {
 		return nil, err
 	}
@@ -139,7 +134,7 @@ func (l *launcher) attemptUpgrade(ctx context.Context, v decide.View, request de
 	}
 
 	// Checks that the operator skipped when staging stay skipped.
-	if startsStaged {
+	if v.Run.Status == tracking.Staged {
 		request.Skip = decide.Union(request.Skip, v.Run.Overrides)
 	}
 

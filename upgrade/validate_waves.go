@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
@@ -49,12 +48,9 @@ func requireSameRollout(r *runstate.Run, asked tracking.Rollout) error {
 // planWaves returns the waves in which a run with these rules would upgrade the members in pending, with notes for the
 // operator. opt identifies the release. It returns nil if rules has no rollout settings.
 func planWaves(v decide.View, rules tracking.Rules, opt api.CheckOptions, pending []api.PlanStep) *api.Waves {
-	// Members that the operator excludes take no part in the waves.
 	var included []string
 	for _, step := range pending {
-		if !slices.Contains(opt.Forget, step.Member) {
-			included = append(included, step.Member)
-		}
+		included = append(included, step.Member)
 	}
 	v = v.Without(opt.Forget)
 	rules.AllowOutage = opt.AllowOutage

@@ -196,6 +196,8 @@ type CheckReport struct {
 	Archive *archive.Release `json:"archive,omitempty"`
 	// Members lists the members of the cluster.
 	Members []MemberBrief `json:"members"`
+	// Excluded lists the members that the upgrade would leave out, which are missing from Members.
+	Excluded []string `json:"excluded,omitempty"`
 	// Checks holds the outcome of each check.
 	Checks []Check `json:"checks"`
 
@@ -231,8 +233,10 @@ type PlanReport struct {
 	// Quorum is the number of voters that must stay up. In a fleet, it is the number of other members that must serve
 	// while one restarts.
 	Quorum int `json:"quorum"`
-	// Steps has one entry for each member, in the order in which they would upgrade.
+	// Steps has one entry for each member that takes part, in the order in which they would upgrade.
 	Steps []PlanStep `json:"steps"`
+	// Excluded lists the other members: those in [CheckOptions.Forget], and those that staging has excluded.
+	Excluded []string `json:"excluded,omitempty"`
 	// Limits holds the time limits of the upgrade.
 	Limits PlanLimits `json:"limits"`
 	// Cost describes the effects on clients, one sentence each.

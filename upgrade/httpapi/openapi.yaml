@@ -1061,6 +1061,7 @@ components:
       type: object
       required: [ready, product, version, checks]
       properties:
+        excluded: { type: array, items: { type: string }, description: The members that take no part }
         ready: { type: boolean }
         installed: { type: boolean, description: The report is about restart --installed }
         product: { type: string }
@@ -1116,6 +1117,7 @@ components:
         voters: { type: integer }
         quorum: { type: integer }
         fleet: { type: boolean, description: "Members come and go; quorum is how many must serve beside one that restarts" }
+        excluded: { type: array, items: { type: string }, description: The members that take no part and have no step }
         steps:
           type: [array, "null"]
           items:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -42,6 +43,15 @@ func (v *View) CheckExcludable(forget []string) error {
 		}
 	}
 	return nil
+}
+
+// ExcludedAtStart returns the members that the start of the staged upgrade excludes, given those that the request names.
+// Members that the operator excluded when staging stay excluded, unless they can take part by now.
+func (v *View) ExcludedAtStart(named []string) []string {
+	if v.Run.Status != tracking.Staged {
+		return named
+	}
+	return Union(named, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.CanTakePart))
 }
 
 // CheckExcludableInRun returns a refusal if the given members cannot be excluded from the run in progress.

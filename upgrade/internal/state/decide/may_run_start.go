@@ -128,25 +128,26 @@ func (v *View) QuorumChecks(allowed bool) []api.Check {
 	return []api.Check{check}
 }
 
-// indispensable returns the members without which there would be no quorum, even if all others are healthy.
-func (v *View) indispensable() []string {
+// indispensable returns the members without which there would be no quorum, even if all others are healthy, except
+// those in down.
+func (v *View) indispensable(down ...string) []string {
 	// The members of a fleet are interchangeable, so either all are indispensable or none is.
 	if v.Fleet {
-		if len(v.Members) <= v.MinAvailable {
+		if len(v.Members)-len(down) <= v.MinAvailable {
 			return memberIDs(v.Members)
 		}
 		return nil
 	}
 
-	allHealthy := slices.Clone(v.Members)
-	for i := range allHealthy {
-		allHealthy[i].Healthy = true
+	members := slices.Clone(v.Members)
+	for i, m := range members {
+		members[i].Healthy = !slices.Contains(down, string(m.ID))
 	}
 
 	var ids []string
-	checkStop := safeToStop(allHealthy)
-	for _, m := range allHealthy {
-		if checkStop(m) != nil {
+	checkStop := safeToStop(members)
+	for _, m := range members {
+		if m.Healthy && checkStop(m) != nil {
 			ids = append(ids, string(m.ID))
 		}
 	}

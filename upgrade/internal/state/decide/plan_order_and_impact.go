@@ -39,7 +39,8 @@ func (v *View) Order(r tracking.Rollout) []cluster.Member {
 
 // OrderReason explains the position of m in the turn order, for the plan. If withQuorum is set, the explanation for a
 // voter includes the quorum figures. Counting them scans all members, so callers do not set it for every member.
-func (v *View) OrderReason(m cluster.Member, withQuorum, cannotTransfer bool) string {
+// down lists the members that the run does without.
+func (v *View) OrderReason(m cluster.Member, withQuorum, cannotTransfer bool, down ...string) string {
 	switch {
 	case v.Standalone():
 		return "it is alone"
@@ -55,26 +56,41 @@ func (v *View) OrderReason(m cluster.Member, withQuorum, cannotTransfer bool) st
 
 	// m is a voter that does not lead. The figures are shown only if a voter can be spared.
 	voters, needed := v.Voters()
-	if voters <= needed {
+	up := voters - v.countVoters(down)
+	if up <= needed {
 		return "not leading"
 	}
 	if v.quorumless() {
 		return fmt.Sprintf("not leading; %d of %d servers must be up", needed, voters)
 	}
-	return fmt.Sprintf("not leading; needs %d voters, has %d", needed, voters)
+	return fmt.Sprintf("not leading; needs %d voters, has %d", needed, up)
+}
+
+// countVoters returns how many of the members ids are voters.
+func (v *View) countVoters(ids []string) (voters int) {
+	for _, id := range ids {
+		if m, _ := v.MemberOf(id); m.Voter {
+			voters++
+		}
+	}
+	return voters
 }
 
 // ClientImpact returns sentences for the plan that describe how the given turns affect clients. atOnce is the number of
-// concurrent restarts, and method names the restart method.
-func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, cannotTransfer bool) []string {
+// concurrent restarts, and method names the restart method. down lists the members that the run does without.
+func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, cannotTransfer bool,
+	down ...string) []string {
 	restarts := map[string]bool{}
 	for _, turn := range turns {
 		restarts[turn.Member] = true
 	}
 	impact := []string{v.describeAPIDowntime(turns, atOnce, method)}
 
-	indispensable := slices.DeleteFunc(v.indispensable(), func(id string) bool { return !restarts[id] })
+	indispensable := slices.DeleteFunc(v.indispensable(down...), func(id string) bool { return !restarts[id] })
 	if len(indispensable) > 0 {
+		if len(down) > 0 && !v.quorumless() {
+			impact = append(impact, "without "+nameMembers(down)+", each restart of a voter stops writes")
+		}
 		return append(impact, v.describePlannedOutages(indispensable)...) // the lesser effects are then irrelevant
 	}
 
@@ -92,7 +108,7 @@ func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, can
 		return m.Voter && restarts[string(m.ID)]
 	})
 	if restartsVoter {
-		impact = append(impact, v.describeFaultTolerance(atOnce))
+		impact = append(impact, v.describeFaultTolerance(atOnce, down))
 	}
 	return impact
 }
@@ -145,7 +161,7 @@ func (v *View) describeRestartOutage(id string) string {
 
 // describeFaultTolerance returns the sentence that states how many more members may fail while voters restart. atOnce
 // is the number of concurrent restarts, which does not apply to the voters of a quorum.
-func (v *View) describeFaultTolerance(atOnce int) string {
+func (v *View) describeFaultTolerance(atOnce int, down []string) string {
 	restarting := 1
 	during := "a voter restarts"
 	switch {
@@ -157,7 +173,7 @@ func (v *View) describeFaultTolerance(atOnce int) string {
 	}
 
 	voters, needed := v.Voters()
-	spare := voters - needed - restarting
+	spare := voters - v.countVoters(down) - needed - restarting
 	if spare > 0 {
 		return fmt.Sprintf("while %s, the cluster tolerates the failure of %d more", during, spare)
 	}

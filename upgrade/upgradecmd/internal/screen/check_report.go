@@ -25,12 +25,16 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	}
 
 	switch {
-	case len(r.Members) == 1:
+	case len(r.Members) == 1 && len(r.Excluded) == 0:
 		lines = append(lines, checkedServerLine(r))
 	case v.Brief:
 		lines = append(lines, checkedLines(v, r)...)
 	default:
 		lines = append(lines, checkedTable(v, r)...)
+	}
+
+	if len(r.Excluded) > 0 {
+		lines = append(lines, "Excluded: "+Abridged(Cleaned(r.Excluded)))
 	}
 
 	// The check of serving members says how many of them serve, so it is shown even if it has passed.

@@ -14,7 +14,7 @@ import (
 func PlanText(v term.View, p *api.PlanReport, file string) []string {
 	lines := []string{planHead(p), ""}
 	switch {
-	case len(p.Steps) <= 1:
+	case isStandalone(p):
 		lines = append(lines, planStandalone(v, p)...)
 	case v.Brief:
 		lines = append(lines, briefSteps(v, p)...)
@@ -37,6 +37,9 @@ func PlanText(v term.View, p *api.PlanReport, file string) []string {
 	return append(lines, planConclusion(v, p, file)...)
 }
 
+// isStandalone reports whether p is the plan of a standalone server.
+func isStandalone(p *api.PlanReport) bool { return len(p.Steps) == 0 || len(p.Steps)+len(p.Excluded) == 1 }
+
 // planConclusion says whether the plan can start, and suggests the next command. file is the archive argument, or "".
 func planConclusion(v term.View, p *api.PlanReport, file string) []string {
 	if p.Ready {
@@ -58,7 +61,7 @@ func planConclusion(v term.View, p *api.PlanReport, file string) []string {
 func planHead(p *api.PlanReport) string {
 	head := "Plan " + term.Clean(p.ID) + "   " + strings.TrimSpace(term.Clean(p.Product)+" "+versions(p.From, p.To))
 	switch {
-	case len(p.Steps) <= 1:
+	case isStandalone(p):
 		return head + "   standalone server"
 	case p.Fleet:
 		return head + fmt.Sprintf("   %s, %s", humanize.Count(p.Voters, "server", "servers"), paceText(p.Waves))
@@ -109,8 +112,7 @@ func planGates(v term.View, p *api.PlanReport) []string {
 	minHealthy := humanize.Span(p.Limits.MinHealthy)
 	timeLimit := humanize.Span(p.Limits.Member)
 
-	standalone := len(p.Steps) <= 1
-	if standalone {
+	if isStandalone(p) {
 		return slices.Concat(
 			planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+minHealthy+" or more"),
 			planRows(v, "Limits", timeLimit+" (then: the run fails)"))
