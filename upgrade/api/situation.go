@@ -53,6 +53,8 @@ type Step struct {
 	Command []string `json:"command,omitempty"`
 	// Member is the member on whose machine the command must run, or "" if it can run anywhere.
 	Member string `json:"member,omitempty"`
+	// Optional marks a command that is possible, but solves none of the problems that the findings report.
+	Optional bool `json:"optional,omitempty"`
 }
 
 // Serving counts the members that serve clients.

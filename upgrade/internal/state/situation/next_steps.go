@@ -27,7 +27,8 @@ func step(text string, command ...string) Step { return Step{Text: text, Command
 // A plan collects the next steps to suggest to the operator for one status.
 type plan struct {
 	*moment
-	steps []Step
+	steps   []Step
+	routine bool // no problem concerns the release, so a commit or a rollback is optional
 }
 
 // add appends a step, unless its text is empty or the plan already has its command. It notes in the text if the command
@@ -74,6 +75,10 @@ func (m *moment) nextSteps() []Step {
 	}
 
 	p.addForState()
+	for i, next := range p.steps {
+		decidesOnRelease := len(next.Command) > 0 && (next.Command[0] == "commit" || next.Command[0] == "rollback")
+		p.steps[i].Optional = p.routine && decidesOnRelease
+	}
 
 	p.addLocal(ids(status, CanRestoreCopy), "restore the copy of the data", "--restore-data")
 	p.repair(p.membersWith(Damaged))

@@ -162,6 +162,8 @@ func (p *plan) atRest() {
 
 // addRoutineSteps adds the steps for when nothing is urgent: the fix for a blocked feed, and a commit.
 func (p *plan) addRoutineSteps() {
+	p.routine = len(p.Alarms) == 0
+
 	// Any step in the plan makes a commit inadvisable. The fix for the feed should not, so decide before adding it.
 	suggestCommit := p.commitAdvisable()
 	p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
