@@ -54,7 +54,7 @@ func TestPage(t *testing.T) {
 		t.Fatalf("the second button is %q", b.Focused())
 	}
 	b.Press(browsertest.Enter)
-	b.AwaitText("Type 1.0.0 to confirm")
+	b.AwaitText("Type 1.0.0 to confirm", "This rolls the server")
 	b.Press("1.0.0")
 	b.Press(browsertest.Tab)
 	if at := b.Focused(); at != "Roll back" {

@@ -12,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -62,7 +61,6 @@ func canaryStates() map[string]upgrade.Status {
 }
 
 func TestPageShowsCanaryAnalysis(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(pageStates()["none"])
 	b := openPage(t, showing(t, f))
@@ -77,7 +75,7 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 		{"passed", "good", "Upload a release, Roll back, Commit, Dismiss", 32,
 			[]string{"was judged by", "12 ms → 11 ms"}},
 		{"idle", "good", "Upload a release, Roll back, Commit, Dismiss", 0, []string{"there was no traffic"}},
-		{"alarm", "bad", "Roll back, Upload a release, Dismiss", 13,
+		{"alarm", "bad", "Roll back, Upload a release, End the alarm, Dismiss", 13,
 			[]string{"Canary analysis raised an alarm", "rejects <b>most</b> requests", "rejected (4xx)"}},
 		{"held", "bad", "Roll back now, Resume, Cancel", 36,
 			[]string{"has paused the upgrade", "0.1% → 5.2%", "done, but degraded",
@@ -102,13 +100,13 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 	b.Click("Back")
 	f.show(canaryStates()["failed"])
 	b.AwaitText("has failed on m3")
-	b.Click("Retry")
-	b.AwaitText("also skip canary-analysis")
+	b.Click("Overrule the analysis, if the release is not at fault")
+	b.AwaitText("Skip the check canary-analysis")
 	b.Click("Back")
 	replaced := canaryStates()["alarm"]
 	replaced.Analysis.Degraded, replaced.Actions = nil, append(replaced.Actions, "resume")
 	f.show(replaced)
-	b.AwaitText("no member has shown a recovery")
+	b.AwaitText("recovery")
 	b.Click("End the alarm")
 	b.AwaitText("Overrule canary analysis?")
 	quiet(t, b)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
@@ -35,6 +36,8 @@ type readers struct {
 	status   sharedRead[api.Status]
 	profiles sharedRead[[]runstate.Profile]
 	history  sharedRead[[]tracking.Ending]
+
+	lastLook atomic.Pointer[statusLook] // of a long poll of the status
 }
 
 // newReaders returns the limits on status and history requests for one group of callers. mayRun is set for callers who

@@ -13,7 +13,7 @@ import (
 )
 
 // statusETag returns the ETag of doc. It is weak, because documents of one revision differ in their timestamps. The
-// record is shared, so all members return the same tag.
+// record is shared, so members that agree on each other's health return the same tag.
 func statusETag(doc *situation.Document) string {
 	status := &doc.Status
 	state := doc.Situation.State
@@ -29,7 +29,21 @@ func statusETag(doc *situation.Document) string {
 	case state == situation.StateStalled, state == situation.StateUnavailable:
 		condition = "-" + string(state)
 	}
-	return fmt.Sprintf(`W/"status-%d%s%s"`, status.Revision, condition, analysisTag(status))
+	return fmt.Sprintf(`W/"status-%d%s%s%s"`, status.Revision, condition, analysisTag(status), healthTag(doc))
+}
+
+// healthTag returns an ETag suffix for the members' health and the findings, which change without a new revision. It
+// leaves out all texts, since those may contain durations.
+func healthTag(doc *situation.Document) string {
+	digest := sha256.New()
+	for i := range doc.Members {
+		member := &doc.Members[i]
+		fmt.Fprintln(digest, member.ID, member.Healthy, member.NotServing, member.Version)
+	}
+	for _, finding := range doc.Situation.Findings {
+		fmt.Fprintln(digest, finding.Topic, finding.Severity)
+	}
+	return "-" + hex.EncodeToString(digest.Sum(nil)[:6])
 }
 
 // localWait returns an ETag suffix if s reports that a member is short of resources or its upgrade loop has stalled,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/lameduck"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -60,13 +61,22 @@ func (h *Handler) longPoll(c *call, show view, group *readers, clientETags []str
 	_ = controller.SetWriteDeadline(time.Time{})
 
 	for {
-		rep, etag, err := show(c.r.Context(), group)
-		if err != nil {
-			return reply{}, err
-		}
-		if !etagMatches(clientETags, etag) {
-			rep.header["ETag"] = etag
-			return withWait(rep, wait), nil
+		etag := group.lastLook.Load().etagAt(revision)
+		knownUnchanged := c.statusView && etag != "" && etagMatches(clientETags, etag)
+		if !knownUnchanged {
+			began := time.Now()
+			var rep reply
+			rep, etag, err = show(c.r.Context(), group)
+			if err != nil {
+				return reply{}, err
+			}
+			if c.statusView {
+				group.lastLook.Store(&statusLook{revision: revision, etag: etag, began: began})
+			}
+			if !etagMatches(clientETags, etag) {
+				rep.header["ETag"] = etag
+				return withWait(rep, wait), nil
+			}
 		}
 
 		// Nothing has changed, so wait for the next revision.
@@ -75,6 +85,26 @@ func (h *Handler) longPoll(c *call, show view, group *readers, clientETags []str
 			return endLongPoll(waitCtx, c, err, withWait(notModifiedReply(etag), wait))
 		}
 	}
+}
+
+// lookLasts is how long one read of the status serves the long polls that begin after it. Open pages poll every few
+// seconds, and would otherwise each make the server ask all members.
+const lookLasts = time.Second
+
+// A statusLook is what a long poll has found when it read the status.
+type statusLook struct {
+	revision tracking.Revision // of the record before the read
+	etag     string
+	began    time.Time
+}
+
+// etagAt returns the ETag that the look has found, or "" if it is too old or the record has moved to another revision.
+// l may be nil.
+func (l *statusLook) etagAt(revision tracking.Revision) string {
+	if l == nil || revision == "" || revision != l.revision || time.Since(l.began) >= lookLasts {
+		return ""
+	}
+	return l.etag
 }
 
 // endLongPoll returns the response to a long poll whose wait under waitCtx has ended with err, before any change.

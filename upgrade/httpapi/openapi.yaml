@@ -1420,11 +1420,18 @@ components:
               type: array
               items:
                 type: object
-                properties: { text: { type: string }, command: { $ref: "#/components/schemas/Texts" }, member: { type: string } }
+                properties:
+                  text: { type: string }
+                  command: { $ref: "#/components/schemas/Texts" }
+                  member: { type: string }
+                  optional: { type: boolean, description: The command is possible but solves no reported problem }
         may:
           type: array
           description: What the caller may do, by the verbs of actions, and rollback-now; only where the page is on
           items: { type: string }
+        etag_covers_health:
+          type: boolean
+          description: The ETag also changes with the members' health and the findings; only where the page is on
         left_ns: { type: integer, description: "An estimate of how long the run still works, without pauses and waits" }
         unsigned_allowed: { type: boolean }
         restart:

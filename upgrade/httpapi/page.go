@@ -98,6 +98,14 @@ func (h *Handler) handleCORS(w http.ResponseWriter, r *http.Request) (answered b
 type statusResponse struct {
 	situation.Document
 	May []string `json:"may,omitzero"` // the verbs of Status.Actions, and rollback-now
+
+	// ETagCoversHealth tells the page that an unchanged ETag spares it a full read. Version 0.7.0 lacks it.
+	ETagCoversHealth bool `json:"etag_covers_health,omitzero"`
+}
+
+// statusResponseOf returns the response with doc for a caller who may use verbs, which is nil without the page.
+func statusResponseOf(doc *situation.Document, verbs []string) statusResponse {
+	return statusResponse{Document: *doc, May: verbs, ETagCoversHealth: verbs != nil}
 }
 
 // permittedVerbs returns the actions that the caller of r may perform, or nil if the status page is disabled. mayRun is

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -39,26 +40,72 @@ func TestPageExplainsRefusals(t *testing.T) {
 	b.AwaitText("The plan is another one by now", "To do: look at it again")
 }
 
-// The dialog names the target version and the excluded members, and the request matches it.
-func TestPageRollbackMatchesItsDialog(t *testing.T) {
+// A server of version 0.7.0 has no preview. The dialog still names the risks, and the request matches it.
+func TestPageRollsBackWithoutAPreview(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["finished"]
 	status.Rollback = &api.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
 	status.Members[2].Version, status.Members[2].Expected = "1.2.0", "1.1.0"
 	status.Feed = &api.StatusFeed{WithdrawnReleases: map[string]string{"1.0.0": "corrupts data"}}
-	f := newShown(status)
-	b := openPage(t, showing(t, f))
+	h, asked := recordingChanges(t, asVersion070(t, showing(t, newShown(status))))
+	b := browser(t)
+	s := httptest.NewServer(h)
+	t.Cleanup(s.Close)
+	b.Open(s.URL + pageAt)
 	b.AwaitText("m3 runs 1.2.0, but should run 1.1.0")
 	b.Click("Roll back")
-	b.AwaitText("Roll back to 1.0.0?", "m3 cannot roll back to 1.0.0, and stays on 1.2.0.", "by its maintainer: corrupts data")
-	b.Type("#word", "1.0.0")
-	b.Click("Roll back")
-	b.Await(`!$('ask').open`)
-	f.fake.mu.Lock()
-	defer f.fake.mu.Unlock()
-	if got := f.rollback; got.To != "1.0.0" || strings.Join(got.Forget, " ") != "m3" {
-		t.Errorf("asked for %+v", got)
+	b.AwaitText("Roll back to 1.0.0?", "m3 cannot roll back to 1.0.0.", "by its maintainer: corrupts data")
+	confirm(b)
+	if got := <-asked; got != `POST rollback {"forget":["m3"],"to":"1.0.0"}` {
+		t.Errorf("the request is %s", got)
 	}
+}
+
+// The dialog shows what the server says of a rollback with the chosen options: its refusal, or its price.
+func TestPageShowsThePreviewOfARollback(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["finished"]
+	status.Members[0].Data = &api.StatusData{Copies: []api.DataFile{{Path: "/srv/db.saved", Version: "1.0.0"}}}
+	h, asked := recordingChanges(t, showing(t, needsItsCopy{newShown(status)}))
+	b := openPage(t, h)
+	b.Size(1280, 800, false)
+	b.Click("Roll back")
+	b.Type("#word", "1.0.0")
+	b.AwaitText("1.0.0 cannot read the data")
+	if !browsertest.Eval[bool](b, "$('yes').disabled") {
+		t.Error("a refused rollback can be sent")
+	}
+
+	b.Tick("Restore the copy of the data")
+	b.AwaitText("This rolls <b>m1</b> back.", "Two hours of writes are set aside.", "The file has a typo.")
+	b.SaveScreenshot("rollback-preview")
+	if !browsertest.Eval[bool](b, "$('yes').disabled && !$('refusal').innerText") {
+		t.Error("the old refusal is still there, or the risk needs no confirmation")
+	}
+	b.Tick("Go ahead despite these warnings")
+	b.Click("Roll back")
+	if got := <-asked; got != `POST rollback {"restore_data":true,"to":"1.0.0"}` {
+		t.Errorf("the request is %s", got)
+	}
+}
+
+// needsItsCopy refuses a rollback that does not restore the data.
+type needsItsCopy struct{ *pageFake }
+
+func (needsItsCopy) PlanRollback(_ context.Context, o api.RollbackOptions) (api.RollbackPlan, error) {
+	if !o.RestoreData {
+		return api.RollbackPlan{}, &upgrade.Refusal{
+			Kind: upgrade.NotReady, Reason: "DataNotReadable", Message: "1.0.0 cannot read the data",
+		}
+	}
+	return api.RollbackPlan{
+		Action:   api.RollbackStarts,
+		To:       "1.0.0",
+		Effects:  []string{"This rolls <b>m1</b> back."},
+		Data:     []string{"Two hours of writes are set aside."},
+		Warnings: []string{"The file has a typo."},
+		Risky:    true,
+	}, nil
 }
 
 // After a broken fix, the default target is the bad release.
@@ -113,30 +160,39 @@ func TestPageStartsWithOptions(t *testing.T) {
 	quiet(t, b)
 }
 
-// openForRetries opens the page of f. Each retry succeeds, and its query is sent to the channel.
-func openForRetries(t *testing.T, f *pageFake) (*browsertest.Browser, <-chan string) {
-	t.Helper()
-	h, asked := showing(t, f), make(chan string, 1)
-	return openPage(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == pageAt+"retry" {
-			asked <- r.URL.RawQuery
-			return
-		}
-		h.ServeHTTP(w, r)
-	})), asked
-}
-
-// Retrying a binary that was rolled back requires skipping a check, which the page offers.
+// A refused retry is explained in its dialog, where the operator can change its options.
 func TestPageRetriesAfterALocalRollback(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	b, asked := openForRetries(t, newShown(pageStates()["failed"]))
+	f := &retries{pageFake: newShown(pageStates()["failed"])}
+	h, asked := recordingChanges(t, showing(t, f))
+	b := openPage(t, h)
 	b.Click("Retry")
+	b.AwaitText("Suggested: try the same binary again.")
+	b.Tick("Skip the check failed-before") // the suggestion has ticked it
+	b.Click("Retry")
+	if got := <-asked; got != "POST retry {}" {
+		t.Errorf("the first request is %s", got)
+	}
+
+	b.Await("$('ask').open && $('refusal').innerText.includes('has failed before')")
 	b.Tick("Skip the check failed-before")
 	b.Click("Retry")
-	if got := <-asked; got != "skip=failed-before" {
-		t.Errorf("the retry has the query %q", got)
+	if got := <-asked; got != `POST retry {"skip":["failed-before"]}` {
+		t.Errorf("the second request is %s", got)
 	}
+	b.Await("!$('ask').open")
+}
+
+// retries refuses a retry that skips no check.
+type retries struct{ *pageFake }
+
+func (f *retries) Retry(_ context.Context, o api.RetryOptions) (string, error) {
+	if len(o.Skip) > 0 {
+		return "r2", nil
+	}
+	check := api.Check{ID: "failed-before", Severity: api.Blocker, Title: "The binary has failed before.", Skippable: true}
+	return "", &upgrade.Refusal{Kind: upgrade.NotReady, Reason: "PrerequisiteFailed", Message: "a check fails",
+		Checks: []api.Check{check}}
 }
 
 // The page offers to unblock a waiting run, after a typed confirmation.
@@ -144,23 +200,23 @@ func TestPageEndsAWait(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(pageStates()["waiting"])
-	b, asked := openForRetries(t, f)
-	press := func(label, want string) {
+	h, asked := recordingChanges(t, showing(t, f))
+	b := openPage(t, h)
+	press := func(label string) {
 		b.Await("!busy")
 		b.Click(label)
 		b.Await("$('ask').open && $('yes').disabled")
-		b.Type("#word", "continue")
-		b.Click("Continue")
-		if got := <-asked; got != want {
-			t.Errorf("%s: the retry has the query %q, want %q", label, got, want)
+		confirm(b)
+		if got := <-asked; got != `POST retry {"forget":["m2"],"allow_outage":true}` {
+			t.Errorf("%s: the request is %s", label, got)
 		}
 	}
-	press("Continue without m2, if permanently lost (with an outage)", "forget=m2&allow-outage=1")
+	press("Continue without m2, if permanently lost (with an outage)")
 
 	status := pageStates()["waiting"]
 	status.Run.Forgotten, status.Waiting.Reason, status.Waiting.Because = []string{"m2"}, "QuorumAtRisk", nil
 	f.show(status)
-	press("Continue (with an outage)", "forget=m2&allow-outage=1")
+	press("Continue (with an outage)")
 	quiet(t, b)
 }
 
@@ -178,6 +234,7 @@ func TestPagePausesOnADoubleClick(t *testing.T) {
 		$('actions').firstChild.click()
 		await sleep(0)
 		status.actions = ['resume']
+		status.paused = {}
 		draw()
 		$('actions').firstChild.click()
 		return [$('actions').firstChild.textContent, ...asked.filter(path => path === 'pause' || path === 'resume')]
@@ -238,18 +295,11 @@ func TestPageCancelsDuringATurn(t *testing.T) {
 func TestPageUploads(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	file := func(name string, size int) string {
-		path := filepath.Join(t.TempDir(), name)
-		if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
 	f := &uploads{pageFake: newShown(pageStates()["none"]), got: make(chan string), answer: make(chan error)}
 	b := openPage(t, showing(t, f))
-	b.Choose("Upload a release", file("huge.zip", 2<<20))
+	b.Choose("Upload a release", archiveFile(t, "huge.zip", 2<<20))
 	b.AwaitText("huge.zip has 2 MiB, and this server accepts archives of up to 1 MiB")
-	b.Drop("Drop a signed archive here, or choose a file", file("<b>.zip", 3<<10))
+	b.Drop("Drop a signed archive here, or choose a file", archiveFile(t, "<b>.zip", 3<<10))
 	if got := <-f.got; got != "3072 bytes, skip []" {
 		t.Errorf("the first upload: %s", got)
 	}
@@ -265,6 +315,16 @@ func TestPageUploads(t *testing.T) {
 	f.answer <- nil
 	b.AwaitText("Start the upgrade to", "What to expect")
 	quiet(t, b)
+}
+
+// archiveFile returns the path of a new file with that name and size.
+func archiveFile(t *testing.T, name string, size int) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // uploads reports each upload to the test, which supplies the result.
@@ -288,20 +348,47 @@ func (f *uploads) Stage(ctx context.Context, body io.Reader, o api.StageOptions)
 	}
 }
 
-// The release of the feed is shown with its notes, as text, and the download is of that release.
-func TestPageOffersARelease(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
+// The release of the feed is shown with its notes, as text. Its download is shown until it fails, or the plan opens.
+func TestPageDownloadsARelease(t *testing.T) {
 	t.Parallel()
 	const notes = "Faster <img src=x>\n\n- and smaller"
+	withDownload := func(state string, d api.FeedDownload) upgrade.Status {
+		status := pageStates()[state]
+		d.Version = "1.1.0"
+		d.Size = 8 << 20
+		status.Feed = &api.StatusFeed{Latest: "1.1.0", Download: &d, Policy: api.FeedPolicy{Mode: "notify"}}
+		return status
+	}
 	f := &offering{newShown(pageStates()["offered"]), offer{notes: notes, fetched: make(chan string, 1)}}
 	b := openPage(t, showing(t, f))
+	download := func() {
+		b.Click("Download release")
+		b.Click("Download")
+		if got := <-f.fetched; got != "1.1.0" {
+			t.Errorf("the download is of %q", got)
+		}
+	}
 	b.AwaitText("1.1.0 is available", notes)
 	look(t, b, "notes", func(string) {})
-	b.Click("Download release")
-	b.Click("Download")
-	if got := <-f.fetched; got != "1.1.0" {
-		t.Errorf("the download is of %q", got)
+	download()
+
+	f.show(withDownload("none", api.FeedDownload{Member: "m1", Received: 1 << 20}))
+	b.AwaitText("Downloading 1.1.0", "1 MiB of 8 MiB")
+	f.change(func(s *upgrade.Status) { s.Feed = withDownload("none", api.FeedDownload{Received: 5 << 20}).Feed })
+	b.AwaitText("5 MiB of 8 MiB")
+	b.SaveScreenshot("downloading")
+
+	broken := &tracking.Waiting{Reason: "DownloadMismatch", Message: "the file is another one", Do: "ask the maintainer"}
+	f.show(withDownload("none", api.FeedDownload{Failed: broken}))
+	b.AwaitText("the file is another one", "Ask the maintainer")
+	if got := mainButton(b); got != "none" {
+		t.Errorf("the page urges %q, which does not help the download", got)
 	}
+	b.SaveScreenshot("download-failed")
+
+	download()
+	f.show(withDownload("staged", api.FeedDownload{Run: "r1"}))
+	b.AwaitText("What to expect")
 	quiet(t, b)
 }
 

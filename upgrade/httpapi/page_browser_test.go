@@ -81,7 +81,7 @@ func TestPageStates(t *testing.T) {
 		{"none", "good", "Upload a release, Roll back, Commit",
 			[]string{"All members run 1.1.0", "started by admin (local user deploy): “ticket 4711”", "m2 rolled back to 0.9.0"}},
 		{"left", "good", "Upload a release, Commit", []string{"left\n"}},
-		{"migrating", "bad", "Upload a release", []string{"No member is serving", "cancel --schema-unchanged 1.2.0"}},
+		{"migrating", "bad", "Upload a release", []string{"No member is serving", "Next: install a fixed release", "If 1.2.0 did not change the schema"}},
 		{"offered", "bad", "Download release", []string{"A withdrawn release is running", "Next: install 1.1.0",
 			"1.0.0 was withdrawn: <b>loses</b> data", "1.1.0 is available"}},
 		{"staged", "calm", "Start, Discard", []string{"The upgrade to 1.1.0 is staged"}},
@@ -97,7 +97,10 @@ func TestPageStates(t *testing.T) {
 		{"hangs", "waits", running, []string{"m2 is not responding after its restart into 1.1.0", "it rolls back to 1.0.0 in",
 			"'/srv/my apps/raftkvd' upgrade put-back"}},
 		{"failed", "waits", "Roll back, Upload a release, Retry, Dismiss", []string{"has failed on m3", "1.0.0 was put back there", "panic: <b>index</b>"}},
-		{"finished", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"The upgrade to 1.1.0 has finished", "1.0.0 is kept for a rollback"}},
+		{"cancelled", "waits", "Upload a release, Roll back",
+			[]string{"The upgrade to 1.1.0 was cancelled", "The versions in use are 1.0.0, 1.1.0."}},
+		{"without", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"2 of 3 members done, 1 skipped"}},
+		{"finished", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"The upgrade to 1.1.0 has finished", "3 of 3 members done", "1.0.0 is kept for a rollback"}},
 	} {
 		f.show(pageStates()[c.state])
 		b.AwaitText(c.wantText...)
@@ -263,7 +266,6 @@ func TestPageTimeline(t *testing.T) {
 
 // A fleet of 1,000 is a grid by zone. A change in a few members updates only their cells.
 func TestPageOfALargeFleet(t *testing.T) {
-	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	f := newShown(fleetState(1000, 400, 40))
 	b := openPage(t, showing(t, f))
@@ -278,6 +280,18 @@ func TestPageOfALargeFleet(t *testing.T) {
 	}
 	b.Type("#find", "m977")
 	b.AwaitText("1 found", "m977")
+
+	// A member stops, which changes no revision. Its cell is marked, and a click on another cell shows that member.
+	f.change(func(s *upgrade.Status) { s.Members[900].Healthy = false })
+	b.AwaitText("m901 is not responding", "not serving: 1")
+	b.ClickOn(`.cells [title^="m17:"]`)
+	b.Await("[...$('members').children].map(tr => tr.key).filter(id => id === 'm17' || id === 'm901').length === 2")
+	b.Size(1280, 800, false)
+	b.SaveScreenshot("fleet-member-down")
+
+	// An upgraded member under an alarm is not green.
+	f.change(func(s *upgrade.Status) { s.Members[4].Bake = &api.StatusBake{Version: "1.1.0", Alarm: "it crashes"} })
+	b.AwaitText("with an alarm: 1", "! raised an alarm")
 	quiet(t, b)
 }
 
@@ -300,5 +314,5 @@ func TestPageShowsARestart(t *testing.T) {
 		Rules: tracking.Rules{MemberTimeout: time.Hour}, Turn: &tracking.Turn{Member: holder, State: tracking.Restarting},
 	}
 	f.show(status)
-	b.AwaitText("A drain of "+holder+" is waiting for the member to restart", "stopped after its drain")
+	b.AwaitText("A drain of "+holder+" is waiting for", "stopped after its drain")
 }

@@ -33,10 +33,13 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	}
 	restart()
 	deposited, anonymous := make(chan string, 64), make(chan bool, 64)
+	withdrawn := make(chan bool, 64)
 	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		(*process.Load()).ServeHTTP(w, r)
 		if r.Method == http.MethodPost && r.URL.Path == pageAt+"login" {
 			deposited <- r.Header.Get("Upgrade-Login")
+		} else if r.Method == http.MethodDelete {
+			withdrawn <- true
 		} else if r.URL.Path == pageAt+"status" && r.Header.Get("Authorization") == "" {
 			anonymous <- true
 		}
@@ -44,6 +47,10 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	b := browser(t)
 	b.Open(s.URL + pageAt)
 	<-anonymous
+	b.Click("Log in")
+	if !browsertest.Eval[bool](b, "$('login').open && $('secret').validity.valueMissing && !login") {
+		t.Error("an empty form was sent")
+	}
 	b.Type("#user", "admin")
 	if text := b.Text(); strings.Contains(strings.ToLower(text), "wrong password") {
 		t.Errorf("before the first attempt it says\n%s", text)
@@ -77,7 +84,8 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	id := <-deposited
 
 	b.Click("Log out")
-	<-anonymous // the page has reloaded
+	<-anonymous
+	<-withdrawn
 	if got := text(t, do(*process.Load(), "GET", pageAt+"login", "", "Upgrade-Login", id)); got != `{"share":null}` {
 		t.Errorf("after logging out the server has %s", got)
 	}

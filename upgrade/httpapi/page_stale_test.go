@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/tracking"
@@ -10,7 +11,7 @@ import (
 )
 
 // A cutOffFake returns a stale status with a refusal, as an Orchestrator does.
-type cutOffFake struct{ *pageFake }
+type cutOffFake struct{ *uploads }
 
 func (f cutOffFake) Status(ctx context.Context) (upgrade.Status, error) {
 	s, err := f.pageFake.Status(ctx)
@@ -20,7 +21,7 @@ func (f cutOffFake) Status(ctx context.Context) (upgrade.Status, error) {
 	return s, err
 }
 
-// An open page reports a lost quorum, and its return.
+// An open page reports a lost quorum, and its return. Meanwhile an upload could only hang.
 func TestPageWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	healthy := pageStates()["finished"]
@@ -28,9 +29,10 @@ func TestPageWithoutQuorum(t *testing.T) {
 	for i := range healthy.Members {
 		healthy.Members[i].URL = ""
 	}
-	f := cutOffFake{newShown(healthy)}
+	f := cutOffFake{&uploads{pageFake: newShown(healthy), got: make(chan string)}}
 	b := openPage(t, showing(t, f))
-	b.AwaitText("has finished")
+	b.Choose("Upload a release", archiveFile(t, "next.zip", 100))
+	<-f.got
 
 	stale := healthy
 	stale.Stale = true
@@ -41,7 +43,8 @@ func TestPageWithoutQuorum(t *testing.T) {
 	stale.Members[2].Healthy = false
 	f.show(stale)
 	b.AwaitText("There is no quorum: 1 of 3 voters answers", "may be outdated", "start the server there")
-	if b.Tone() != "bad" || slices.Contains(b.Buttons(), "Roll back") {
+	b.AwaitText("The upload of next.zip was stopped")
+	if b.Tone() != "bad" || len(b.Buttons()) > 0 || strings.Contains(b.Text(), "Drop a signed archive") {
 		t.Errorf("the tone is %s with the buttons %q", b.Tone(), b.Buttons())
 	}
 

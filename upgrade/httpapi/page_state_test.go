@@ -143,6 +143,8 @@ func (f *pageFake) Start(_ context.Context, o upgrade.StartOptions) (string, err
 	return "r1", f.no
 }
 
+func (f *pageFake) Restart(context.Context, api.RestartOptions) (string, error) { return "s1", nil }
+
 // turn returns a turn with the given times, in seconds before now. 0 means not yet.
 func turn(began, left, back, ended float64) *api.StatusTurn {
 	at := func(s float64) time.Time {
@@ -330,5 +332,15 @@ func pageStates() map[string]upgrade.Status {
 		m1.Role, m2.Role = "voter", "leader"
 	})
 	all["finished"] = finished
+
+	without := finished
+	without.Progress = api.Progress{Done: 2, Skipped: 1, Total: 3}
+	all["without"] = without
+
+	cancelled := base("none", "stage", "rollback")
+	cancelled.Run.BackTo = new("1.0.0")
+	cancelled.Run.Result = new("cancelled")
+	cancelled.Members[1].Version = "1.1.0"
+	all["cancelled"] = cancelled
 	return all
 }

@@ -65,7 +65,7 @@ func TestPageHeaders(t *testing.T) {
 func TestPageKnowsAllVerbs(t *testing.T) {
 	file := []byte(text(t, do(handler(t, pageConfig(nil)), "GET", pageAt, "")))
 	for _, verb := range permittedVerbs(t, nil) {
-		if !regexp.MustCompile(`(?m)^  '?` + verb + `'?: \{ label: `).Match(file) {
+		if !regexp.MustCompile(`(?m)^  \w+: \{ label: .*needs: .*'` + verb + `'`).Match(file) {
 			t.Errorf("there is no button for %s", verb)
 		}
 	}

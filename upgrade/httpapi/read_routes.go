@@ -61,9 +61,9 @@ func (h *Handler) statusView(r *http.Request) view {
 
 		doc := situation.Document{Status: status, Situation: situation.Of(&status, status.ObservedAt)}
 		if err != nil { // the error response includes the stale status
-			return reply{}, "", &staleError{err, statusResponse{doc, verbs}}
+			return reply{}, "", &staleError{err, statusResponseOf(&doc, verbs)}
 		}
-		return jsonReply(http.StatusOK, statusResponse{doc, verbs}), statusETag(&doc), nil
+		return jsonReply(http.StatusOK, statusResponseOf(&doc, verbs)), statusETag(&doc), nil
 	}
 }
 

@@ -161,6 +161,12 @@ func (b *Browser) Click(label string) {
 	b.call("click "+label, "Click", b.middle(button(label)), nil)
 }
 
+// ClickOn waits for the element that matches selector, and clicks it.
+func (b *Browser) ClickOn(selector string) {
+	b.t.Helper()
+	b.call("click "+selector, "Click", b.middle("document.querySelector("+quote(selector)+")"), nil)
+}
+
 // Tick clicks on the checkbox whose label has text in it.
 func (b *Browser) Tick(text string) {
 	b.t.Helper()

@@ -1,51 +1,58 @@
-// The buttons and their requests.
+// What each verb asks the operator, and which request it sends. run gets an action; see steps.js.
 
-let busy = false  // a button's action is in progress
-let upload = null // { name, size, sent, began, abort } while one is under way
-let uploaded = '' // run ID of this page's upload, until its plan is shown
+// post sends options as the body of a request, with the reason in the open dialog.
+const post = (path, body) => request(path, { method: 'POST', body, headers: reasonHeader() })
 
-const withQuery = (path, pairs) => pairs.length ? path + '?' + new URLSearchParams(pairs) : path
-
-// post sends a request with the options of the open dialog. An empty body is omitted.
-function post(path, query = [], body = {}) {
-  const fields = Object.entries(body).filter(([, value]) => value && (typeof value !== 'object' || Object.keys(value).length))
-  return request(withQuery(path, [...query, ...remedies()]), { method: 'POST', body: fields.length ? Object.fromEntries(fields) : undefined,
-    headers: reasonHeader() })
+// withOptions returns path with options as its query, for the routes whose body is an archive.
+function withOptions(path, { rollout, ...options }) {
+  const pairs = Object.entries({ ...options, ...rollout }).flatMap(([key, value]) =>
+    [value].flat().filter(Boolean).map(one => [key.replaceAll('_', '-'), one === true ? 1 : one]))
+  return pairs.length ? path + '?' + new URLSearchParams(pairs) : path
 }
+
+// forStaging returns those of options that an upload or a download takes. The others apply to the start.
+const forStaging = ({ skip, forget, rollout }) => ({ skip, forget, rollout: rollout?.fetch_by_wave && { fetch_by_wave: true } })
 
 const previous = () => status.members.find(m => m.previous)?.previous
-const rollbackTarget = () => status.rollback?.to
-const staying = () => status.members.filter(m => status.rollback?.cannot?.includes(m.id))
 
-// namedRollback returns the first suggested rollback if it names a version that the usual button does not restore.
-function namedRollback() {
-  const step = steps().find(step => step.command?.[0] === 'rollback')
-  if (step?.command[1] !== '--to' || !may('rollback')) return null
-  const isUsual = offered('rollback') && step.command[2] === rollbackTarget()
-  return isUsual ? null : { to: step.command[2], text: step.text }
+// rollback shows the server's preview, and on confirmation requests exactly the target version that the dialog names.
+function rollback(action) {
+  const { now } = action.options, to = action.options.to || status.rollback?.to
+  return question({ action, title: (now ? 'Cancel the upgrade and roll back to ' : 'Roll back to ') + named(to) + '?',
+    lines: ['Checking the members…'], word: to || 'back', reason: true, waves: !now,
+    async preview(options, current) {
+      const plan = await request('rollback/plan', { method: 'POST', body: { ...options, to } })
+        .then(answer => answer.json(), e => e.reason === 'NoSuchPath' ? estimateRollback(to, options) : Promise.reject(e))
+      if (!current()) return false
+      const lines = plan.action === 'none' ? ['Nothing would change: that rollback is under way or done.'] : plan.effects || []
+      $('means').replaceChildren(...lines.map(line => text('p', line)),
+        ...[...plan.data || [], ...plan.warnings || []].map(line => notice({ tone: 'waits', lines: [sentence(line)] })))
+      $('risk').hidden = !plan.risky
+      return plan.action !== 'none'
+    },
+    send: options => post('rollback', { ...options, to }) })
 }
 
-// rollback asks for confirmation, and requests exactly the target version and exclusions that the dialog shows.
-function rollback(title, yes, means, query, waves) {
-  const to = rollbackTarget(), stay = staying(), keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))]
-  const withdrawn = status.feed?.withdrawn_releases?.[to]
-  const exactly = [...status.rollback?.to ? [['to', to]] : [], ...stay.map(m => ['forget', m.id])]
-  return question({ title, yes, word: to || 'back', reason: true, waves,
-    lines: [...means, ...stay.slice(0, most).map(m => m.id + ' cannot roll back to ' + to + ', and stays on ' + named(m.version) + '.'),
-      stay.length > most && 'The same applies to ' + (stay.length - most) + ' more.',
-      withdrawn && 'Warning: ' + to + ' was withdrawn by its maintainer: ' + withdrawn,
-      keys.length && 'That version was signed by a key that is no longer trusted: ' + list(keys) + '.'],
-    send: () => post('rollback', [...query, ...exactly], { rollout: rollout() }) })
+// estimateRollback stands in for the preview that a server of version 0.7.0 lacks.
+function estimateRollback(to, options) {
+  const keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))], withdrawn = status.feed?.withdrawn_releases?.[to]
+  const stay = to === status.rollback?.to && status.rollback.cannot || []
+  return {
+    effects: [single() ? 'The server restarts into that version.' : 'The members that run another version restart into it.',
+      stay.length && list(stay) + ' cannot roll back to ' + to + '.', staged() && 'The staged release is removed.'].filter(Boolean),
+    warnings: [withdrawn && to + ' was withdrawn by its maintainer: ' + withdrawn,
+      keys.length && 'That version was signed by a key that is no longer trusted: ' + list(keys),
+      options.restore_data && 'Everything written since the upgrade is set aside'].filter(Boolean),
+  }
 }
 
 // start shows the plan, and on confirmation starts exactly that plan.
-function start() {
+function start(action) {
   let plan
-  return question({ title: 'Start the upgrade to ' + named(status.run.to) + '?', lines: ['Checking the members…'], yes: 'Start',
-    reason: true, hold: true, waves: {},
-    async preview(current) {
-      const waves = Object.entries(rollout()).map(([name, value]) => [name.replace('_', '-'), value === true ? 1 : value])
-      const answer = await (await request(withQuery('plan', [...remedies(), ...waves]), { method: 'POST' })).json()
+  return question({ action, title: 'Start the upgrade to ' + named(status.run.to) + '?', lines: ['Checking the members…'],
+    reason: true, hold: true, waves: true,
+    async preview(options, current) {
+      const answer = await (await request(withOptions('plan', options), { method: 'POST' })).json()
       if (!current()) return false
       plan = answer
       write($('question'), plan.ready ? 'Start the upgrade to ' + named(plan.to) + '?' : 'The upgrade cannot start yet')
@@ -53,7 +60,7 @@ function start() {
       suggest(plan.problems || [])
       return plan.ready
     },
-    send: () => post('run', [['plan', plan.id]], { rollout: rollout(), pause_after: +form.elements.hold.checked }) })
+    send: options => post('run', { ...options, plan: plan.id, pause_after: +form.elements.hold.checked }) })
 }
 
 function planned(plan) {
@@ -69,224 +76,117 @@ function planned(plan) {
     text('h3', 'What to expect'), make('ul', {}, ...effects.map(line => text('li', sentence(line))))].filter(Boolean)
 }
 
-// download asks for confirmation, and stages a release from the feed. That route accepts options only in the body.
-function download(version) {
-  const chosen = name => remedies().filter(([n]) => n === name).map(([, value]) => value)
-  return question({ title: 'Download ' + version + '?', yes: 'Download', outage: false,
-    lines: [notesOf(version), 'The members download and verify it. Nothing restarts until you start the upgrade.'],
-    send: () => request('latest', { method: 'POST', body: { version, skip: chosen('skip'), forget: chosen('forget') } }) })
+// check runs the checks, and shows those that fail.
+async function check({ options }) {
+  const installed = suggested('restart')?.options.installed
+  tell([notice({ tone: 'calm', lines: ['Checking the members…'] })])
+  const report = await (await request(withOptions('check', { ...options, installed }), { method: 'POST' })).json()
+  const verdict = report.ready ? { tone: 'good', lines: ['The checks have passed.'] } : { tone: 'bad', lines: ['A check has failed.'] }
+  tell([notice(verdict), ...problems(report.checks.filter(c => c.result === 'fail'))])
 }
+
+// lookForRelease makes the server read its feed now.
+async function lookForRelease() {
+  const feed = await (await request('available', { method: 'POST' })).json()
+  tell([notice({ tone: 'calm', lines: [feed.latest ? feed.latest + ' is available.' : 'The feed offers no newer release.'] })])
+}
+
+// download asks for confirmation, and stages the latest release of the feed.
+function download(action) {
+  const version = status.feed.latest
+  return question({ action, title: 'Download ' + version + '?', yes: 'Download', outage: false,
+    lines: [notesOf(version), 'The members download and verify it. Nothing restarts until you start the upgrade.'],
+    async send(options) {
+      await post('latest', { ...forStaging(options), version })
+      awaited = { options, is: run => run.to === version }
+    } })
+}
+
+// resume ends a plain pause at once. Otherwise it overrules something, and asks first.
+function resume(action) {
+  const send = () => request('resume', { method: 'POST' }), alarm = status.analysis?.alarm
+  if (status.paused && !alarmHolds()) return send()
+  if (!overrules()) return question({ action, title: 'Resume?', send })
+  return question({ action, title: 'Overrule canary analysis?', send, lines: [sentence(alarm),
+    working() && 'The remaining members get their turns, and no alarm pauses this run again.'] })
+}
+
+const overrules = () => !!status.analysis?.alarm && status.waiting?.reason !== 'CommitsLost' && !restarting()
+
+const retry = action => question({ action, title: 'Retry the ' + called() + ' to ' + named(status.run.to) + '?',
+  lines: [single() ? 'The server restarts.' : 'It continues with the members that do not run that version yet.'],
+  word: working() && 'continue', reason: true, send: options => post('retry', options) })
+
+const restart = action => question({ action, reason: true, send: options => post('restart', options),
+  title: 'Restart ' + (list(action.options.members || []) || (single() ? 'the server' : 'the members, one at a time')) + '?' })
 
 const dataFiles = (kind, what) => status.members.flatMap(m => (m.data?.[kind] || []).map(f =>
   what + ' removed' + (single() ? '' : ' on ' + m.id) + ': ' + f.path + ', last written ' + clock(f.written_at) + '.'))
-const advisedSkips = () => ['failed-before', 'canary-analysis'].filter(id => steps().some(s => s.command?.includes(id)))
-const resume = () => request('resume', { method: 'POST' })
-const unstage = () => request('stage', { method: 'DELETE', headers: reasonHeader() })
+
+const commit = action => question({ action, title: 'Commit this version?', yes: 'Commit permanently',
+  word: self()?.version || 'commit', send: () => request('commit', { method: 'POST' }),
+  lines: ['The previous binary' + (previous() ? ', ' + previous() + ',' : '') + ' is deleted, so rollback is no longer possible.',
+    ...dataFiles('aside', 'Data that was set aside, and exists nowhere else, is'), ...dataFiles('copies', 'A copy of the data is')] })
+
+const remove = path => request(path, { method: 'DELETE', headers: reasonHeader() })
 
 // cancel returns once the run is being cancelled. The response may come later: a member that has had no turn waits
 // until another member's turn ends.
 async function cancel() {
-  const answer = unstage()
+  const answer = remove('stage')
   do {
     if (await Promise.race([answer, sleep(100)])) return
   } while (status.phase !== 'cancelling')
 }
 
-// buttonActions maps each verb to its button. Entries without a label get their button from the advice.
-const buttonActions = {
-  login: { label: 'Log in', run: () => logIn() },
-  stage: { label: 'Upload a release', run: () => $('file').click() },
-  stop: { label: 'Stop the upload', run: () => upload.abort() },
-  latest: { label: 'Download release', run: () => download(status.feed.latest) },
-  start: { label: 'Start', run: start },
-  overrule: { label: 'End the alarm', run: () => question({ title: 'Overrule canary analysis?', yes: 'End the alarm',
-    send: resume, lines: [sentence(status.analysis.alarm), 'No member has shown that the release works.'] }) },
-  resume: { label: 'Resume', run: () => !alarmHolds() ? resume() : question({ title: 'Overrule canary analysis?',
-    yes: 'Resume', send: resume, lines: [sentence(status.analysis.alarm),
-      'The remaining members are upgraded, and no alarm pauses this run again.'] }) },
-  pause: { label: 'Pause', run: () => request('pause', { method: 'POST' }) },
-  retry: { label: 'Retry', run: () => question({ title: 'Retry the ' + called() + ' to ' + named(status.run.to) + '?', yes: 'Retry',
-    lines: [single() ? 'The server restarts.' : 'It continues with the members that do not run that version yet.',
-      advisedSkips()[0] && 'This binary was rolled back. To try it again, skip the check failed-before.',
-      advisedSkips()[1] && 'If the release is not at fault, also skip canary-analysis.'],
-    reason: true, prepare: () => advisedSkips().forEach(id => offerSkip(id)),
-    send: () => post('retry') }) },
-  proceed: { run: ({ text, command }) => question({ title: sentence(text + '?'), yes: 'Continue', word: 'continue',
-    lines: ['The run does not wait for an excluded member, and does not upgrade it.',
-      command.includes('--allow-outage') && 'Too few members are left, so clients may have to wait during each restart.'],
-    send: () => post('retry', command.flatMap((word, i) =>
-      word === '--forget' ? [['forget', command[i + 1]]] : word === '--allow-outage' ? [['allow-outage', '1']] : [])) }) },
-  rollback: { label: 'Roll back', run: () => rollback('Roll back to ' + named(rollbackTarget()) + '?', 'Roll back',
-    [single() ? 'The server restarts into that version.' : 'The members that run another version restart into it, the leader last.',
-      status.status === 'staged' && 'The staged release is removed.'], [], status.waves?.rollout || {}) },
-  'rollback-named': { label: 'Roll back', run: () => {
-    const { to, text } = namedRollback()
-    return question({ title: 'Roll back to ' + named(to) + '?', yes: 'Roll back', word: to, reason: true,
-      lines: [sentence(text)], send: () => post('rollback', [['to', to]]) })
-  } },
-  'rollback-now': { label: 'Roll back now', run: () => rollback('Cancel the upgrade and roll back to ' + named(rollbackTarget()) + '?',
-    'Roll back now', ['This waits for a member that is restarting, even if it hangs.',
-      'Then the upgraded members roll back, ' + (status.waves ? 'with the same waves and limits.' : 'one at a time.')], [['now', '1']]) },
-  commit: { label: 'Commit', run: () => question({ title: 'Commit this version?', yes: 'Commit permanently',
-    word: self()?.version || 'commit', send: () => request('commit', { method: 'POST' }),
-    lines: ['The previous binary' + (previous() ? ', ' + previous() + ',' : '') + ' is deleted, so rollback is no longer possible.',
-      ...dataFiles('aside', 'Data that was set aside, and exists nowhere else, is'), ...dataFiles('copies', 'A copy of the data is')] }) },
-  unstage: { label: 'Cancel', run: () => question({ title: 'Cancel the ' + called() + '?', yes: 'Cancel the ' + called(), word: 'cancel',
-    lines: ['A restart in progress is completed, and no other starts. Upgraded members keep the new binary.'],
-    reason: true, send: cancel }) },
-  discard: { label: 'Discard', run: () => question({ title: 'Discard ' + named(status.run.to) + '?', yes: 'Discard',
-    lines: ['The release is removed from all members. No binary has been replaced.'], send: unstage }) },
-  dismiss: { label: 'Dismiss', run: () => question({ title: 'Dismiss this result?', yes: 'Dismiss', send: unstage,
-    lines: ['The result stays in the history, and its archive is removed. No binary is changed.',
-      status.status === 'failed' && 'After that you cannot retry it.'] }) },
+function declareUnchanged(action) {
+  const version = action.options.schema_unchanged
+  return question({ action, title: 'Declare that ' + version + ' did not change the schema?', word: version, reason: true,
+    lines: ['Older members serve again. If the schema has changed, they may corrupt the data.'],
+    send: () => post(withOptions('schema-unchanged', { version })) })
 }
 
-const canUpload = () => may('stage') && !upload && !downloading() && (status.status === 'none' || over()) && status.phase !== 'cancelling'
-  && status.rolling_restart?.status !== 'working'
-
-// slots returns the verbs for the four button positions. The first is the suggested next step.
-function slots() {
-  if (wantsLogin !== null) return ['login']
-  if (!status) return []
-  if (upload) return [upload.sent < upload.size && 'stop']
-  const s = status, r = s.run,
-    can = verb => offered(verb) && may(verb) && (advised(verb) || !['start', 'retry', 'commit'].includes(verb)) && verb
+// removal returns the label and the question of the commands cancel and unstage, which end whatever there is.
+function removal() {
+  if (restarting()) {
+    const { id, drain, named } = status.rolling_restart, what = drain ? 'the drain' : 'the restart'
+    return { label: 'Cancel', title: 'Cancel ' + what + '?', yes: 'Cancel ' + what, word: 'cancel', reason: true,
+      lines: [drain ? 'Make sure that no reboot is pending on ' + named[0] + ', since another member may then stop.'
+        : 'A restart in progress is completed, and no other starts.'],
+      send: () => remove(withOptions('restart', { id })) }
+  }
   if (working()) {
-    const back = s.phase !== 'cancelling' && r.kind === 'upgrade' && r.back_to && may('rollback-now')
-    if (alarmHolds() && namedRollback()) return ['rollback-named', can('resume'), can('unstage')]
-    if (alarmHolds() && back && advised('rollback')) return ['rollback-now', can('resume'), can('unstage')]
-    return [can('resume') || !single() && can('pause'), back && 'rollback-now', can('unstage')]
+    return { label: 'Cancel', title: 'Cancel the ' + called() + '?', yes: 'Cancel the ' + called(), word: 'cancel', reason: true,
+      lines: ['A restart in progress is completed, and no other starts. Members that have had their turn keep their binary.'],
+      send: cancel }
   }
-  if (s.status.startsWith('stag')) return [can('resume') || can('start'), can('unstage') && 'discard', can('rollback')]
-  const next = canUpload() && (s.feed?.latest && may('start') ? 'latest' : 'stage'), dismiss = can('unstage') && 'dismiss'
-  const rollback = namedRollback() ? 'rollback-named' : can('rollback')
-  const buttons = { rollback, retry: can('retry'), FILE: next, latest: next }
-  const urgent = (s.status === 'failed' || s.feed?.withdrawn || s.analysis?.alarm)
-    && steps().map(step => buttons[step.command?.[0]]).find(Boolean)
-  const alarm = s.analysis?.alarm && s.waiting?.reason !== 'CommitsLost' // resume then overrules it
-  const overrule = alarm && can('resume') && advised('resume') && 'overrule'
-  const first = !alarm && can('resume') || urgent || next
-  const rest = [rollback, can('retry') || can('commit') || overrule, dismiss]
-  return [first, ...rest.map(verb => verb === first ? next : verb).filter(verb => verb || s.status !== 'failed')]
-}
-
-function drawActions(at) {
-  const all = slots().map((verb, slot) => ({ verb, slot })).filter(({ verb }) => verb)
-  const focused = $('actions').contains(document.activeElement)
-  keep($('actions'), all, b => b.slot + b.verb, ({ verb, slot }) => {
-    const b = make('button', { textContent: buttonActions[verb].label, onclick: () => b.ariaDisabled === 'true' || act(verb) })
-    b.style.gridArea = 's' + slot
-    return b
-  }, (b, { verb, slot }) => {
-    set(b, 'className', slot || at.advice?.commands?.length ? '' : 'main')
-    set(b, 'ariaDisabled', String(verb !== 'stop' && verb !== 'login' && (busy || !!lostSince))) // disabled would take the focus away
-  })
-  set($('actions'), 'className', status?.may?.length === 0 ? 'none' : '')
-  if (focused && !$('actions').contains(document.activeElement)) focusTop()
-}
-
-// act performs the action for a verb. Those that send no request directly do not lock the buttons.
-const act = (verb, argument) => ['stop', 'login', 'stage'].includes(verb) ? buttonActions[verb].run()
-  : busy || exclusively(() => buttonActions[verb].run(argument))
-
-// exclusively disables the buttons while work runs, and shows its error. The lock outlasts a double click, whose second
-// click would hit Resume where Pause was.
-async function exclusively(work) {
-  const doubleClick = sleep(700)
-  busy = true
-  $('answer').replaceChildren()
-  draw()
-  try {
-    await work()
-  } catch (e) {
-    $('answer').replaceChildren(...refused(e))
+  if (staged()) {
+    return { label: 'Discard', title: 'Discard ' + named(status.run.to) + '?', send: () => remove('stage'),
+      lines: ['The release is removed from all members. No binary has been replaced.'] }
   }
-  await doubleClick
-  busy = false
-  draw()
-  if (document.activeElement === document.body) focusTop()
+  return { label: 'Dismiss', title: 'Dismiss this result?', send: () => remove('stage'),
+    lines: ['The result stays in the history, and its archive is removed. No binary is changed.',
+      status.status === 'failed' && 'After that you cannot retry it.'] }
 }
 
-// stage uploads a file. If a skippable check fails, it offers to skip the check and upload again.
-async function stage(file) {
-  if (!file || busy || !status || !canUpload()) return
-  await exclusively(async () => {
-    const limit = status.max_archive
-    if (!file.size || file.size > limit) {
-      throw { advice: file.size ? file.name + ' has ' + bytes(file.size) + ', and this server accepts archives of up to ' + bytes(limit)
-        + ' (MaxArchive). Nothing was sent.' : file.name + ' is empty. Choose the archive of a release.' }
-    }
-    let options = [], failure
-    while (options && (failure = await transmit(file, options).then(() => null, e => e))) {
-      const e = failure
-      const avoidable = c => c.severity === 'blocker' && (c.skippable || c.id === 'members-healthy')
-      if (!e.checks?.some(avoidable) && e.reason !== 'MemberUnhealthy') {
-        throw Object.assign(e, { heading: file.name + ' was refused' })
-      }
-      const chosen = options
-      options = null
-      await question({ title: file.name + ' was refused', yes: 'Upload again', send: async () => { options = remedies() },
-        prepare() {
-          $('refusal').replaceChildren(...refused(e))
-          for (const [name, value] of chosen) name === 'skip' && offerSkip(value)
-          suggest(e.checks, e.reason, false)
-          for (const box of $('remedies').querySelectorAll('input')) box.checked = chosen.some(([, value]) => value === box.value)
-        } })
-    }
-  })
+// buttonActions describes each verb. label and needs get the options; needs returns the verbs that the caller must be
+// permitted. A verb that is local sends no request itself, and works without a connection.
+const buttonActions = {
+  login: { label: () => 'Log in', needs: () => [], local: true, run: () => logIn() },
+  stop: { label: () => 'Stop the upload', needs: () => [], local: true, run: () => upload.abort() },
+  stage: { label: () => 'Upload a release', needs: () => ['stage'], run: () => $('file').click() },
+  latest: { label: () => 'Download release', needs: () => ['stage', 'start'], run: download },
+  available: { label: () => 'Read the feed', needs: () => ['start'], run: lookForRelease },
+  check: { label: () => 'Run the checks', needs: () => ['start'], run: check },
+  start: { label: () => 'Start', needs: () => ['start'], run: start },
+  pause: { label: () => 'Pause', needs: () => ['pause'], run: () => request('pause', { method: 'POST' }) },
+  resume: { label: () => overrules() && !working() ? 'End the alarm' : 'Resume', needs: () => ['resume'], run: resume },
+  retry: { label: () => 'Retry', needs: () => ['retry'], run: retry },
+  restart: { label: () => 'Restart', needs: () => ['start'], run: restart },
+  rollback: { label: o => o.now ? 'Roll back now' : 'Roll back', needs: o => [o.now ? 'rollback-now' : 'rollback'], run: rollback },
+  commit: { label: () => 'Commit', needs: () => ['commit'], run: commit },
+  unstage: { label: () => removal().label, needs: () => ['unstage'], run: action => question({ action, ...removal() }) },
+  unchanged: { label: () => 'Declare unchanged', needs: () => ['rollback-now'], run: declareUnchanged },
 }
 
-// transmit sends file with XMLHttpRequest, since fetch reports no upload progress.
-function transmit(file, options) {
-  const xhr = new XMLHttpRequest()
-  upload = { name: file.name, size: file.size, sent: 0, began: Date.now(), abort: () => xhr.abort() }
-  draw()
-  return new Promise((done, fail) => {
-    xhr.open('POST', server + withQuery('stage', options))
-    xhr.withCredentials = !!server
-    xhr.responseType = 'json'
-    xhr.setRequestHeader('Content-Type', 'application/octet-stream')
-    if (login) xhr.setRequestHeader('Authorization', login)
-    xhr.upload.onprogress = e => { upload.sent = e.loaded, draw() }
-    xhr.onload = () => {
-      if (xhr.status !== 201) return fail(refusal(xhr, xhr.response))
-      uploaded = xhr.response?.Staged?.Run
-      done()
-    }
-    xhr.onabort = done
-    xhr.onerror = () => fail({ advice: 'The upload of ' + file.name + ' was interrupted: the file cannot be read, the connection was lost, '
-      + 'or the server rejected it early (check its log). Try again.' })
-    xhr.send(file)
-  }).finally(() => { upload = null })
-}
-
-// showPlanOfUpload opens the plan once the release that this page has uploaded is staged.
-function showPlanOfUpload() {
-  if (busy || !uploaded || status.run?.id !== uploaded || status.status !== 'staged') return
-  uploaded = ''
-  if (slots()[0] === 'start' && !runsStaged()) act('start')
-}
-
-$('drop').onclick = () => busy || act('stage')
-$('file').onchange = () => {
-  const [file] = $('file').files
-  $('file').value = ''
-  stage(file)
-}
-// Handle drops anywhere, even if the file is ignored. Otherwise the browser would navigate to the file.
-document.ondragover = e => {
-  if (!e.dataTransfer.types.includes('Files')) return
-  e.preventDefault()
-  const takes = !!status && !busy && canUpload()
-  e.dataTransfer.dropEffect = takes ? 'copy' : 'none'
-  document.body.classList.toggle('dragging', takes)
-}
-document.ondragleave = () => document.body.classList.remove('dragging')
-document.ondrop = e => {
-  const files = e.dataTransfer.files
-  document.body.classList.remove('dragging')
-  if (!files.length) return
-  e.preventDefault()
-  if (files.length > 1) $('answer').replaceChildren(...refused({ advice: 'Drop one archive. Its signature is inside it.' }))
-  else stage(files[0])
-}
+const labelOf = action => buttonActions[action.verb].label(action.options)

@@ -32,14 +32,14 @@ function drawRelease() {
     sentence([r.archive_size && bytes(r.archive_size), r.unsigned ? 'not signed' : r.signed_by?.length && 'signed by ' + list(r.signed_by)]
       .filter(Boolean).join(', ')),
     r.started_by && (working() ? 'Started by ' : 'Staged by ') + byWhom(r.started_by, r.note) + '.',
-    s.status === 'staged' && may('stage') && may('unstage') && 'To upload another release, discard this one.',
+    s.status === 'staged' && !canUpload() && may('stage') && may('unstage') && 'To upload another release, discard this one.',
   ] : [f && (f.latest ? sentence(f.waiting?.message) : 'The feed offers no newer release.')]
   const head = version && version + (held ? working() ? ' is being installed' : ' is staged' : ' is available')
   if (!head && !lines[0] && !canUpload()) lines.push('No release is staged.')
   show($('release'), [head, lines, notesOf(version)], () =>
     [head && text('h3', head), notes(version), ...lines.filter(Boolean).map(line => text('p', line, 'dim'))])
   set($('drop'), 'hidden', !canUpload())
-  set($('drop'), 'ariaDisabled', String(busy))
+  set($('drop'), 'ariaDisabled', String(busy || !!lostSince))
 }
 
 // byWhom formats the authenticated principal with the caller's audit note.

@@ -16,41 +16,71 @@ function problems(checks) {
     : [problem({ ...all[0], member: list(all.map(c => c.member)) })])
 }
 
+// tell shows the outcome of what the operator has just done, and brings it into view.
+function tell(elements) {
+  $('answer').replaceChildren(...elements)
+  $('answer').scrollIntoView({ block: 'nearest' })
+}
+
 // refused draws why a request has failed. The message of a refusal only repeats its checks, if it has any.
 const refused = e => !e.status
   ? [notice({ tone: 'bad', lines: [e.advice || 'The server did not respond. It is safe to try again.'] })]
   : e.checks.length ? [...e.heading ? [notice({ tone: 'bad', lines: [e.heading] })] : [], ...problems(e.checks)]
     : [notice({ tone: 'bad', lines: [e.heading, sentence(e.message), e.remedy && 'To do: ' + e.remedy] })]
 
-// offer adds a checkbox for a query parameter, unless it already exists.
-function offer(name, value, label) {
-  if ([...$('remedies').querySelectorAll('input')].some(i => i.name === name && i.value === value)) return
-  $('remedies').append(make('label', { className: 'choice' }, make('input', { type: 'checkbox', name, value }), label))
+// choices has the label of each option that the dialog shows as a checkbox.
+const choices = {
+  skip: id => 'Skip the check ' + id + (id === 'failed-before' ? ': retry a binary that has already failed there' : ''),
+  forget: id => 'Exclude ' + id + ': the run does not wait for it, and leaves it as it is',
+  allow_outage: () => 'Allow an outage: clients wait while a member restarts',
+  restore_data: () => 'Restore the copy of the data: writes since the upgrade are set aside',
 }
 
-const offerSkip = id => offer('skip', id, 'Skip the check ' + id
-  + (id === 'failed-before' ? ': retry a binary that has already failed there' : ''))
+// offer adds a checkbox for an option, unless it already exists. value is true for an option that is no list.
+function offer(name, value, checked = false) {
+  if ([...$('remedies').querySelectorAll('input')].some(i => i.name === name && i.choice === value)) return
+  const box = make('input', { type: 'checkbox', name, choice: value, checked })
+  $('remedies').append(make('label', { className: 'choice' }, box, choices[name](value)))
+}
 
 // suggest offers the options that would overcome the failed checks, or a refusal with that reason.
-function suggest(checks, reason = '', outage = true) {
-  const blockers = checks.filter(c => c.severity === 'blocker')
+function suggest(checks, reason = '') {
+  const blockers = checks.filter(c => c.severity === 'blocker'), { verb, outage } = $('ask').asked
   const quorum = ['QuorumAtRisk', 'TwoVoters'].includes(reason)
     || blockers.some(c => c.id === 'two-voters' || c.id === 'quorum-without-one')
-  for (const c of blockers) if (c.skippable) offerSkip(c.id)
-  if (outage && quorum) offer('allow-outage', '1', 'Allow an outage: clients wait while a member restarts')
-  if (!blockers.length && !reason) return
-  for (const m of status.members.filter(down).slice(0, most)) offer('forget', m.id, 'Exclude ' + m.id + ': it is permanently lost')
+  if (!['stage', 'latest', 'start', 'retry', 'rollback', 'restart'].includes(verb)) return // the others take no options
+
+  for (const c of blockers) if (c.skippable) offer('skip', c.id)
+  if (outage && quorum) offer('allow_outage', true)
+  if (verb === 'rollback' && reason === 'DataNotReadable' && status.members.some(m => m.data?.copies)) offer('restore_data', true)
+  if (verb === 'restart' || !blockers.length && !reason) return
+  for (const m of status.members.filter(m => !m.healthy && !leaves(m)).slice(0, most)) offer('forget', m.id)
 }
 
-const remedies = () => [...$('remedies').querySelectorAll(':checked')].map(i => [i.name, i.value])
+// showOptions fills the form with the options of an action.
+function showOptions(options) {
+  $('remedies').replaceChildren()
+  for (const name in choices) {
+    for (const value of [options[name] || []].flat()) offer(name, value, true)
+  }
+  for (const [name, value] of Object.entries(options.rollout || {})) {
+    if (form.elements[name]) form.elements[name][name === 'by_zone' ? 'checked' : 'value'] = value < 0 ? 0 : value
+  }
+}
 
-// rollout returns the waves and limits from the form. Empty fields are omitted, so the server's defaults apply.
-function rollout() {
-  if ($('rollout').hidden) return {}
+// chosenOptions returns the options of an action as the operator has left them in the form.
+function chosenOptions(initial) {
+  const options = Object.fromEntries(Object.entries(initial).filter(([name]) => !choices[name]))
+  for (const { name, choice } of $('remedies').querySelectorAll(':checked')) {
+    options[name] = choice === true || [...options[name] || [], choice]
+  }
+  if ($('rollout').hidden) return options
+
+  // Empty fields are omitted, so the server's defaults apply.
   const { waves, max_down, max_failures, by_zone } = form.elements
-  const all = { waves: waves.value.trim(), max_down: max_down.value.trim(), by_zone: by_zone.checked,
+  const limits = { ...initial.rollout, waves: waves.value.trim(), max_down: max_down.value.trim(), by_zone: by_zone.checked,
     max_failures: max_failures.value && (+max_failures.value || -1) }
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value))
+  return { ...options, rollout: Object.fromEntries(Object.entries(limits).filter(([, value]) => value)) }
 }
 
 // reasonHeader returns the request header for the reason in the form.
@@ -59,7 +89,7 @@ function reasonHeader() {
   return reason ? { 'Upgrade-Reason': encodeURIComponent(reason.toWellFormed()) } : {}
 }
 
-const subject = () => status.run?.id + ' ' + status.status
+const subject = () => [status.run?.id, status.status, restarting(), !!status.stale].join()
 
 // withdrawQuestion closes the dialog if the run has changed since it opened, because confirming would now have a
 // different effect.
@@ -67,49 +97,55 @@ function withdrawQuestion() {
   const { open, asked } = $('ask')
   if (!open || asked.about === subject() || asked.sending()) return
   $('ask').close()
-  $('answer').replaceChildren(notice({ tone: 'calm', lines: ['The run has changed while the dialog was open. Nothing was sent.'] }))
+  tell([notice({ tone: 'calm', lines: ['The run has changed while the dialog was open. Nothing was sent.'] })])
 }
 
-// question opens the dialog, and calls q.send on each confirmation until it succeeds or the operator cancels. q has:
+// question opens the dialog, and calls q.send with the chosen options on each confirmation, until it succeeds or the
+// operator cancels. q has:
 //
-//   title, lines, yes   the question, what it means, and the label of the button
+//   action              its options fill the form, and its step explains it
+//   title, lines, yes   the question, what it means, and the label of the button if that is not the action's
 //   word                the confirmation to type, for requests that cannot be undone at once
-//   reason, hold, waves which fields to show; waves holds their initial values
-//   prepare             is called once the dialog is empty
+//   reason, hold, waves which fields to show
+//   failure             a refusal to show at first
 //   preview             is called at first and when an option changes, and resolves to whether the request can be sent
-//   outage              false if the request takes no allow-outage
+//   outage              false if the request takes no allow_outage
 function question(q) {
-  const dialog = $('ask')
+  const dialog = $('ask'), { verb, options, step } = q.action
   let ready = !q.preview, sending = false, previews = 0
-  const enable = () => { $('yes').disabled = !ready || sending || !!q.word && $('word').value.trim() !== q.word }
+  const confirmed = () => (!q.word || $('word').value.trim() === q.word) && ($('risk').hidden || form.elements.risk.checked)
+  const enable = () => { $('yes').disabled = !ready || sending || !confirmed() }
   const report = e => {
     $('refusal').replaceChildren(...refused(e))
-    if (e.status) suggest(e.checks, e.reason, q.outage)
+    if (e.status) suggest(e.checks, e.reason)
   }
   const preview = async () => {
     const mine = ++previews, current = () => mine === previews
     ready = false
     enable()
-    const worth = await q.preview(current).catch(e => { if (current()) report(e) })
+    const worth = await q.preview(chosenOptions(options), current).catch(e => {
+      if (!current()) return
+      $('means').replaceChildren()
+      report(e)
+    })
     if (current()) ready = !!worth
     if (current()) enable()
   }
   form.reset()
   $('reason').setCustomValidity('')
   write($('question'), q.title)
+  write($('purpose'), step && verb !== 'start' ? 'Suggested: ' + step.text + '.' : '')
   $('means').replaceChildren(...(q.lines || []).filter(Boolean).map(line => text('p', line)))
   $('refusal').replaceChildren()
-  $('remedies').replaceChildren()
+  showOptions(options)
+  $('risk').hidden = true
   $('why').hidden = !q.reason
   $('hold').hidden = !q.hold || status.members.length < 2
   $('rollout').hidden = !q.waves || status.members.length < 4
-  $('rollout').open = !!q.waves && status.members.length > most
-  for (const [name, value] of Object.entries(q.waves || {})) {
-    if (form.elements[name]) form.elements[name][name === 'by_zone' ? 'checked' : 'value'] = value < 0 ? 0 : value
-  }
+  $('rollout').open = !!q.waves && (status.members.length > most || Object.keys(options.rollout || {}).length > 0)
   $('typed').hidden = !q.word
   write($('typed').firstChild, 'Type ' + q.word + ' to confirm')
-  write($('yes'), q.yes)
+  write($('yes'), q.yes || labelOf(q.action))
   $('yes').className = q.word ? 'main bad' : 'main'
   $('no').onclick = () => dialog.close()
   let typing
@@ -124,21 +160,21 @@ function question(q) {
     $('reason').setCustomValidity(excess > 0 ? 'A reason may have 200 bytes. This one has ' + excess + ' too many.' : '')
     enable()
   }
-  const asked = dialog.asked = { about: subject(), sending: () => sending }
+  const asked = dialog.asked = { about: subject(), sending: () => sending, verb, outage: q.outage !== false }
   form.onsubmit = async e => {
     e.preventDefault()
     if ($('yes').disabled) return
     sending = true
     enable()
-    const failure = await q.send().then(() => null, e => e)
+    const failure = await q.send(chosenOptions(options)).then(() => null, e => e)
     sending = false
-    if (dialog.asked !== asked || !dialog.open) return failure && $('answer').replaceChildren(...refused(failure))
+    if (dialog.asked !== asked || !dialog.open) return failure && tell(refused(failure))
     if (!failure) return dialog.close()
     report(failure)
     $('refusal').scrollIntoView({ block: 'nearest' })
     q.preview && failure.reason === 'PlanChanged' ? preview() : enable()
   }
-  q.prepare?.()
+  if (q.failure) report(q.failure)
   enable()
   dialog.showModal()
   $(q.word ? 'word' : 'question').focus()

@@ -5,11 +5,14 @@
 //
 //	dom.js        helpers to build elements, and to format times and lists
 //	situation.js  presents what package situation has decided, and judges lost contact
+//	steps.js      turns the suggested steps into actions, with exactly their options
 //	members.js    the timeline and the grid
 //	cards.js      the release, the history and the transcript
 //	canary.js     the evidence of canary analysis
 //	dialog.js     the confirmation dialog, with the options that a refusal suggests
-//	actions.js    the buttons, and the upload
+//	actions.js    what each verb asks, and which request it sends
+//	buttons.js    the bar of buttons
+//	upload.js     the upload
 //	login.js      logging in, and keeping the login over a reload
 //	follow.js     polling the status, with failover to other members
 //

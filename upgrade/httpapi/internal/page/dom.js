@@ -70,14 +70,14 @@ function copyable([before, line]) {
   return make('div', {}, before && text('p', before), row)
 }
 
-// parts draws advice: { lines, output: [heading, lines], commands: [[before, command]], links, button: [label, verb, member] }.
+// parts draws advice: { lines, output: [heading, lines], commands: [[before, command]], links, button: [label, action] }.
 const parts = a => [
   ...(a.lines || []).filter(Boolean).map(line => text('p', line)),
   a.output && make('div', {}, text('strong', a.output[0]), make('pre', { textContent: a.output[1].join('\n'), tabIndex: 0 })),
   ...(a.commands || []).map(copyable),
   a.links?.length && make('p', {}, 'Try another member: ',
     ...a.links.flatMap((l, i) => [i && ', ', make('a', { href: l.page, textContent: l.id })])),
-  a.button && make('button', { textContent: a.button[0], onclick: () => act(...a.button.slice(1)) }),
+  a.button && make('button', { textContent: a.button[0], onclick: () => act(a.button[1]) }),
 ]
 
 // notice draws advice with a tone in a box.

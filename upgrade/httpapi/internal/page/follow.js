@@ -6,10 +6,29 @@ let lostSince = 0    // when the outage began; 0 while a server responds
 let whyLost = ''
 let refusing = false // the server did respond, but with an error
 let olderSince = 0   // since when responses have been older than the displayed status
-let staleFrom = ''   // the server that sent the last stale status
+let source = ''      // the server that sent the displayed status
+let confirmedAt = 0  // when a server last sent or confirmed that status
+let readAt = 0       // when it was last read in full
+let readTook = 0     // how long that took, in seconds
+const noConnection = new Set() // the servers that have not responded during this outage
+let refusedLogin = ''          // the login that another member has refused last
 let polling = new AbortController()
 
 const secondsLost = () => lostSince ? Math.round((Date.now() - lostSince) / 1000) : 0
+
+const secondsOld = () => (Date.now() - confirmedAt) / 1000
+
+// interval returns how many seconds a poll waits for a change. Each poll looks at the members' health again.
+const interval = () => downloading() ? 1 : Math.min(15, 2 + Math.floor(status.members.length / 250))
+
+// patience returns how many seconds a response may take beyond that, before the page tries another member.
+function patience() {
+  if (status && self() && leaves(self())) return 3 // new connections to a restarting member block
+  return !status || lostSince ? 8 : Math.max(4, 2 * readTook)
+}
+
+// outdated reports whether a response should have arrived by now.
+const outdated = () => !lostSince && !status.stale && secondsOld() > interval() + Math.max(3, 2 * readTook)
 
 const refusal = (answer, e) => Object.assign(Error(e?.Messages?.[0] || 'the server answered ' + answer.status + ' ' + answer.statusText
   + (answer.status === 413 ? '; check the upload size limit of the proxy in front of it' : '')),
@@ -36,7 +55,7 @@ function drawTop(at) {
   $('hero').dataset.tone = at.tone
   write($('state'), at.head)
   write($('detail'), at.detail || '')
-  show($('advice'), at.advice || {}, () => parts(at.advice || {}))
+  show($('advice'), at.advice || [], () => (at.advice || []).flatMap(parts))
   set($('progress'), 'hidden', !bar)
   if (bar) {
     for (const i of $('bar').children) i.style.width = (100 * (bar[i.className] || 0)).toFixed(2) + '%'
@@ -45,7 +64,8 @@ function drawTop(at) {
     write($('left'), bar.left || '')
   }
   set($('logout'), 'hidden', !login || wantsLogin !== null)
-  drawActions(at)
+  drawActions()
+  document.body.classList.toggle('outdated', !!s && (wantsLogin !== null || !!lostSince || outdated()))
   if (!s) return
   const changing = r && ['staging', 'staged', 'working'].includes(s.status)
   const title = changing ? named(r.from || self()?.version) + ' → ' + named(r.to)
@@ -54,8 +74,10 @@ function drawTop(at) {
   set($('title'), 'title', title)
   write($('product'), s.product)
   write($('source'), wantsLogin !== null ? 'As of ' + clock(s.observed_at) : lostSince ? 'No connection for ' + span(secondsLost())
-    : 'Connected to ' + s.observed_by + (server && s.observed_by !== home ? ', while ' + home + ' is unreachable' : ''))
-  set(document, 'title', ({ bad: '✕ ', waits: '! ', good: '✓ ' }[at.tone] || '') + at.head + ' – ' + s.product)
+    : outdated() ? 'No response for ' + span(secondsOld()) : 'Connected to ' + s.observed_by + (server && s.observed_by !== home ? ', while ' + home + ' is unreachable' : ''))
+  const sign = { bad: '✕ ', waits: '! ', good: '✓ ' }[at.tone] || ''
+  // A hidden tab does not poll, so its title must claim nothing about the present.
+  set(document, 'title', (document.hidden ? 'Not updated since ' + clock(confirmedAt) : sign + at.head) + ' – ' + s.product)
 }
 
 function draw() {
@@ -70,26 +92,52 @@ function draw() {
   drawHistory()
   drawTranscript()
   withdrawQuestion()
-  showPlanOfUpload()
+  showAwaitedPlan()
 }
 
-// poll returns the next status and its ETag; the status is null if nothing has changed. The ETag does not cover the
-// members' health, so the status is read in full after a wait without changes.
+// forgetStatus removes all that the servers have sent, and begins again with the page's own.
+function forgetStatus() {
+  upload?.abort()
+  status = runs = awaited = wantsLogin = null
+  server = ''
+  lostSince = 0
+  releases = []
+  for (const path in fetched) delete fetched[path]
+  for (const id of ['answer', 'notices', 'evidence', 'zones', 'legend', 'members', 'release', 'history', 'log', 'source', 'means']) {
+    $(id).replaceChildren()
+    $(id).about = ''
+  }
+  for (const id of ['canary', 'cluster', 'cards', 'transcript']) $(id).hidden = true
+  document.title = $('title').title = $('title').textContent = $('product').textContent = 'Upgrade'
+  polling.abort()
+  draw()
+}
+
+// poll returns the next status and its ETag; the status is null if nothing has changed.
 async function poll(tag) {
   polling = new AbortController()
-  const wait = status && downloading() ? 1 : status?.status === 'working' || status?.status === 'staging' ? 5 : 15
-  // New connections to a restarting member block, so fail over sooner.
-  const patience = status && self() && leaves(self()) ? 3 : 8
+  const wait = tag ? interval() : 0, began = Date.now()
   try {
     const answer = await request('status?view=2', {
       headers: tag ? { 'If-None-Match': tag, Prefer: 'wait=' + wait } : {},
-      signal: AbortSignal.any([polling.signal, AbortSignal.timeout((tag ? wait + 8 : patience) * 1000)]),
+      signal: AbortSignal.any([polling.signal, AbortSignal.timeout(Math.ceil(wait + patience()) * 1000)]),
     })
-    return [await answer.json(), answer.headers.get('ETag') || '']
+    const s = await answer.json()
+    readAt = Date.now()
+    if (!tag) readTook = (readAt - began) / 1000
+    return [s, answer.headers.get('ETag') || '']
   } catch (e) {
-    if (e.status === 304 || e.status === 429 && tag) return [null, ''] // 429: too many wait, so ask again after a pause
-    throw e
+    const unchanged = e.status === 304 || e.status === 429 && tag // 429: too many wait, so ask again after a pause
+    if (!unchanged) throw e
+    return [null, needsFullRead() ? '' : tag]
   }
+}
+
+// needsFullRead reports whether to read the status although its ETag is the same. No ETag covers every detail, and that
+// of version 0.7.0 does not cover the members' health.
+function needsFullRead() {
+  const detailsLast = working() || status.status === 'staging' ? 5 : 15
+  return !status.etag_covers_health || downloading() || Date.now() - readAt >= detailsLast * 1000
 }
 
 // take makes s the status, and reports whether the record has changed.
@@ -101,6 +149,9 @@ function take(s) {
   if (status && s.status !== status.status && ['working', 'finished'].includes(s.status) && !busy) $('answer').replaceChildren()
   olderSince = 0
   status = s
+  source = server
+  confirmedAt = Date.now()
+  if (s.stale) upload?.abort('The server cannot stage a release now.')
   clockOffset = Date.now() - Date.parse(s.observed_at)
   if (!server) home = s.observed_by
   return newer
@@ -112,17 +163,28 @@ function noteFailure(e) {
   if (e.stale && (!server || e.stale.product === status?.product)) {
     olderSince = 1 // the cause of the outage matters more than the newest revision
     take(e.stale)
-    staleFrom = server
     lostSince = 0
     wantsLogin = null
     return
   }
-  if (status?.stale && !lostSince && server !== staleFrom) return
-  if (!lostSince || !server) { // keep the original cause, not other members' errors
+  if (status?.stale && !lostSince && server !== source) return
+  if (!lostSince) noConnection.clear()
+  if (!e.status) noConnection.add(server)
+  if (!lostSince || server === source) { // keep the original cause, not other members' errors
     refusing = !!e.status
     whyLost = e.status ? e.message : e.name === 'TimeoutError' ? 'the request timed out' : 'there is no connection'
   }
   lostSince ||= Date.now()
+}
+
+// askToLogInAt prompts for a login that another member has refused with e, once for each attempt. The login is kept and
+// polling goes on, because the page's own server may return and accept it.
+function askToLogInAt(id, e) {
+  const plannedRestart = self() && leaves(self()) && !late(self())
+  if (!lostSince || plannedRestart || wantsLogin !== null && refusedLogin === login) return
+  refusedLogin = login
+  wantsLogin = home + ' is unreachable, and ' + id + ' asks you to log in. ' + (login ? sentence(e.message) : '')
+  logIn()
 }
 
 // returnHome switches back to the member that this page came from, once it responds again.
@@ -135,16 +197,20 @@ async function returnHome() {
 }
 
 async function follow() {
-  let tag = '', rounds = 0
+  let tag = '', rounds = 0, unauthorized = null
   await restoreLogin()
   for (;;) {
-    while (document.hidden) await new Promise(shown => document.addEventListener('visibilitychange', shown, { once: true }))
+    while (document.hidden) {
+      tag = ''
+      await new Promise(shown => document.addEventListener('visibilitychange', shown, { once: true }))
+    }
     const asked = Date.now()
     let newer
     try {
-      const [s, next] = await poll(lostSince ? '' : tag)
+      const [s, next] = await poll(lostSince || !status ? '' : tag)
       newer = s && take(s)
-      tag = next
+      if (!s) confirmedAt = Date.now()
+      tag = !s || s === status ? next : '' // the ETag of an ignored status confirms nothing
     } catch (e) {
       tag = ''
       if (polling.signal.aborted) continue
@@ -158,15 +224,20 @@ async function follow() {
         continue
       }
       if (e.status === 403 && !server) wantsLogin = null
+      if (e.status === 401) unauthorized = [others().find(o => o.page === server)?.id || 'another member', e]
       noteFailure(e)
       const all = ['', ...others().map(o => o.page)]
       server = all[(all.indexOf(server) + 1) % all.length]
+      if (!server && unauthorized) askToLogInAt(...unauthorized) // no member has answered in this round
       draw()
-      if (!server) await sleep(Math.min(5000, 250 * 2 ** rounds++))
+      if (server) continue
+      unauthorized = null
+      await Promise.race([sleep(Math.min(status?.stale ? 2000 : 5000, 250 * 2 ** rounds++)), new Promise(done => { loggedIn = done })])
       continue
     }
     lostSince = rounds = 0
-    wantsLogin = null
+    wantsLogin = unauthorized = null
+    if ($('login').open) $('login').close()
     draw()
     depositOnce()
     // A server that is about to restart responds immediately, and waits for clients to disconnect.
@@ -175,7 +246,10 @@ async function follow() {
   }
 }
 
-document.addEventListener('visibilitychange', () => document.hidden && polling.abort())
+document.addEventListener('visibilitychange', () => {
+  if (document.hidden) polling.abort()
+  draw()
+})
 setInterval(() => document.hidden || draw(), 1000)
 setInterval(returnHome, 3000)
 follow()

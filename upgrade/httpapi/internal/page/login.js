@@ -30,6 +30,7 @@ async function logIn() {
     wantsLogin = 'This token has invalid characters. For a password, enter the user too.'
     return logIn()
   }
+  forgetLogin()
   login = user ? 'Basic ' + toBase64(new TextEncoder().encode(user + ':' + secret)) : 'Bearer ' + secret.trim()
   loggedIn()
 }
@@ -83,5 +84,9 @@ async function forgetLogin() {
   }
 }
 
-$('logout').onclick = () => forgetLogin().then(() => location.reload())
+// Logging out does not reload the page, which would fail while the server is down.
+$('logout').onclick = () => {
+  forgetLogin()
+  forgetStatus()
+}
 setInterval(deposit, 60000)

@@ -5,9 +5,12 @@ let picked = '' // the member whose cell was clicked last
 // reserved reports whether a drain has reserved the absence of m.
 const reserved = (m, r = status.rolling_restart) => r?.status === 'working' && r.reserved_at && r.turn?.member === m.id
 
+const alarmed = m => ['damaged', 'alarmed', 'canary'].some(topic => has(m, topic))
+
 // stateOf returns the text and tone for a member's state.
 function stateOf(m) {
   const s = status
+  if (wantsLogin !== null || lostSince && refusing && m === self()) return ['unknown', 'dim']
   if (late(m)) return ['no response for ' + span(silentFor(m)), 'waits']
   if (m.reason === 'Stopping') return ['waits for its stop', 'calm']
   if (away(m)) return ['restarting', 'calm']
@@ -22,10 +25,12 @@ function stateOf(m) {
   }
   if (m.not_serving && !excluded(m)) return ['✕ not serving (' + m.not_serving + ')', 'bad']
   if (s.stale) return [s.fleet && m !== self() ? 'unknown' : 'responding', 'dim']
+  if (has(m, 'damaged')) return ['✕ damaged replica', 'bad']
+  if (has(m, 'alarmed')) return ['! raised an alarm', 'waits']
   if (m.on_trial) return ['still on trial', 'calm']
-  if (s.status.startsWith('stag')) return m.holds ? ['✓ has the release', 'good'] : [m.message || 'fetching the release', 'dim']
+  if (staged()) return m.holds ? ['✓ has the release', 'good'] : [m.message || 'fetching the release', 'dim']
   if (s.status === 'none') return [m.previous ? 'healthy, keeps ' + m.previous : 'healthy', 'dim']
-  if (m.state === 'done' && s.analysis?.degraded?.includes(m.id)) return ['! done, but degraded', 'waits']
+  if (m.state === 'done' && has(m, 'canary')) return ['! done, but degraded', 'waits']
   switch (m.state) {
     case 'done': return ['✓ done' + (m.took_seconds ? ' in ' + span(Math.ceil(m.took_seconds)) : '')
       + (m.away_seconds ? ', down ' + (m.away_seconds < 10 ? +m.away_seconds.toFixed(2) + ' s' : span(m.away_seconds)) : ''), 'good']
@@ -87,9 +92,9 @@ function drawGrid() {
   const s = status, count = versions(), target = s.status !== 'none' && s.run?.to || s.fleet?.target
   const known = [...new Set([target, ...Object.keys(count).sort((a, b) => count[b] - count[a])])].filter(Boolean)
   const shade = version => 'v' + (known.includes(version) ? Math.min(3, known.indexOf(version)) : 3)
-  const marks = { busy: 'upgrading', late: 'overdue', broken: 'failed', silent: 'not serving' }
+  const marks = { busy: 'upgrading', late: 'overdue', broken: 'failed', silent: 'not serving', alarmed: 'with an alarm' }
   const cell = m => late(m) || unready(m) ? 'late' : inTurn(m) ? 'busy' : m.state === 'failed' && s.status !== 'none' ? 'broken'
-    : !m.healthy || m.not_serving ? 'silent' : shade(m.version)
+    : !m.healthy || m.not_serving ? 'silent' : alarmed(m) ? 'alarmed' : shade(m.version)
   const zones = new Map(), marked = {}
   for (const m of s.members) zones.get(m.zone || '')?.push(m) ?? zones.set(m.zone || '', [m])
   $('zones').style.setProperty('--cell', s.members.length > 300 ? '.875rem' : s.members.length > 60 ? '1.25rem' : '1.875rem')
@@ -119,7 +124,8 @@ function drawMembers() {
   else for (const id of ['zones', 'legend']) $(id).replaceChildren(), $(id).about = ''
   if (!many) return drawTimeline(all)
   const sought = $('find').value.trim().toLowerCase(), limit = sought ? most : 8
-  const troubled = m => m.state === 'failed' && status.status !== 'none' || late(m) || down(m) || m.not_serving && !away(m)
+  const troubled = m => m.state === 'failed' && status.status !== 'none' || late(m) || down(m) || alarmed(m)
+    || m.not_serving && !away(m)
   const matters = m => m.id === picked ? 3 : troubled(m) ? 2 : +inTurn(m)
   const found = sought ? all.filter(m => [m.id, m.zone, m.version].some(word => word?.toLowerCase().includes(sought)))
     : all.filter(matters).sort((a, b) => matters(b) - matters(a))

@@ -17,8 +17,8 @@ var files embed.FS
 // no member's address to unauthenticated callers.
 func Document(origins []string) (html []byte, policy string) {
 	style := read("page.css")
-	script := "'use strict'\n" + read("dom.js", "situation.js", "members.js", "cards.js", "canary.js", "dialog.js",
-		"actions.js", "login.js", "follow.js")
+	script := "'use strict'\n" + read("dom.js", "situation.js", "steps.js", "members.js", "cards.js", "canary.js",
+		"dialog.js", "actions.js", "buttons.js", "upload.js", "login.js", "follow.js")
 	fill := strings.NewReplacer("<style></style>", "<style>"+style+"</style>", "<script></script>", "<script>"+script+"</script>")
 	ask := []string{"'self'"}
 	for _, origin := range origins {

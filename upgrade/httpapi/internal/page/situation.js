@@ -9,6 +9,8 @@ const may = verb => !status.may || status.may.includes(verb)
 // A rollback is not offered if its target is a release that was itself rolled back.
 const offered = verb => status.actions.includes(verb) && !(verb === 'rollback' && status.rollback?.forward)
 const working = () => status.status === 'working'
+const staged = () => status.status === 'staging' || status.status === 'staged'
+const restarting = () => status.rolling_restart?.status === 'working' && !working() // or draining
 const over = () => status.status === 'failed' || status.status === 'finished'
 const alarmHolds = () => working() && !!status.paused && !!status.analysis?.held
 const rollingBack = () => status.run?.kind === 'rollback'
@@ -17,8 +19,6 @@ const named = version => version || '?'
 const self = () => status.members.find(m => m.id === status.observed_by)
 
 const sent = () => status.situation
-const steps = () => sent().next || []
-const advised = verb => steps().some(step => step.command?.[0] === verb)
 const has = (m, topic) => sent().findings.some(f => f.topic === topic && f.members?.includes(m.id))
 
 // A standalone server may restart before it has reported its turn.
@@ -26,7 +26,7 @@ const vanished = () => single() && !!lostSince && !refusing && !status.paused &&
 const leaves = m => working() && (['prepared', 'restarting', 'rejoining'].includes(m.state) || vanished())
 const inTurn = m => working() && (m.state === 'granted' || m.state === 'claimed') || leaves(m)
 const excluded = m => (status.run?.forgotten || []).includes(m.id) && (!m.healthy || working())
-const answers = m => m.healthy && !(lostSince && m.id === status.observed_by)
+const answers = m => m.healthy && !(lostSince && !refusing && m.id === status.observed_by)
 const silentFor = m => m.healthy ? secondsLost() : secondsSince(leaves(m) ? m.since : m.unhealthy_since)
 const lostAgain = m => leaves(m) && m.state === 'rejoining' && !m.healthy // after its restart
 const away = m => inTurn(m) && (m.state === 'restarting' || leaves(m) && !answers(m) && !lostAgain(m))
@@ -53,40 +53,33 @@ function situation() {
   if (wantsLogin !== null) return { tone: 'calm', head: 'Log in to see the upgrades of this server' }
   if (!status && lostSince) return { tone: 'bad', head: noAnswer(), detail: sentence(whyLost) }
   if (!status) return { tone: 'calm', head: 'Loading the status' }
-  if (lostSince && !(self() && leaves(self()))) {
-    if (secondsLost() >= 3 || !working()) return unreachable()
-  }
-  if (upload) return uploading()
-  if (lostSince && self() && late(self())) return hanging(self())
-  const top = present(sent().findings[0]), count = sent().serving
-  if (status.stale) return { ...top, leads: true, advice: advice() }
-  const serving = lostSince && self() && leaves(self()) ? who(self()) + ' is restarting, as planned.'
+
+  const planned = self() && leaves(self())
+  if (lostSince && !planned && (secondsLost() >= 3 || !working())) return unreachable()
+  if (lostSince && planned && late(self())) return hanging(self())
+  if (outdated() && !planned) return overdue()
+  if (upload && sent().severity !== 'critical') return uploading()
+
+  const top = { ...present(sent().findings[0]), leads: true, advice: advice() }, count = sent().serving
+  if (downloading() && allIsWell()) return { tone: 'calm', head: 'Downloading ' + status.feed.download.version }
+  if (status.stale) return secondsOld() < 10 ? top : { ...top, detail: top.detail + ' ' + age() }
+  const serving = lostSince && planned ? who(self()) + ' is restarting, as planned.'
     : count && !single() && count.count + ' of ' + count.total + ' members are serving'
     + (count.why ? ' (' + count.why + ').' : '.')
   const calm = working() && sent().severity === 'info' && steps().every(step => step.command) && 'No action is required.'
-  return { ...top, leads: true, advice: advice(),
-    detail: [top.detail, serving, !working() && whatRuns(), calm].filter(Boolean).join(' ') }
+  return { ...top, detail: [top.detail, serving, !working() && whatRuns(), calm].filter(Boolean).join(' ') }
 }
 
-// advice returns the manual steps, and the commands for which the page has no button.
-function advice() {
-  const failed = failures().find(m => m.output?.length), retry = working() && steps().find(s => s.command?.[0] === 'retry')
-  const typed = steps().filter(s => s.member || s.command?.includes('--schema-unchanged') || s.command?.includes('--restore-data'))
-  const first = sent().severity !== 'ok' && (!working() || alarmHolds()) && steps().find(s => s.command)
-  return {
-    output: failed && ['The last output of ' + named(status.run?.to) + (single() ? '' : ' on ' + failed.id), failed.output],
-    lines: steps().filter(s => !s.command || s === first && !['check', 'commit'].includes(s.command[0]))
-      .map(s => 'Next: ' + s.text + '.'),
-    commands: typed.map(s => [sentence((s.member ? 'On ' + s.member + ', to ' : '') + s.text + ':'),
-      command(status.members.find(m => m.id === s.member) || self() || {}, ...s.command)]),
-    button: retry && may('retry') && [sentence(retry.text).slice(0, -1), 'proceed', retry],
-  }
-}
+const age = () => 'What you see is ' + span(secondsOld()) + ' old.'
+
+const overdue = () => ({
+  tone: sent().severity === 'critical' ? 'bad' : 'waits', head: 'Waiting for a response from ' + status.observed_by, detail: age(),
+})
 
 const hanging = m => ({
   tone: 'waits', head: who(m) + ' is not responding after its restart into ' + named(status.run.to),
   detail: m.put_back_at && 'Unless it recovers, it rolls back to ' + status.run.from + ' in ' + until(m.put_back_at) + '.',
-  advice: { commands: !rollingBack() && status.run.back_to && [['To roll back immediately, on its machine:', command(m, 'put-back')]] },
+  advice: !rollingBack() && status.run.back_to && [{ commands: [['To roll back immediately, on its machine:', command(m, 'put-back')]] }],
 })
 
 const noAnswer = who => refusing ? (who || 'The server') + ' cannot report its status' : 'No response' + (who ? ' from ' + who : '')
@@ -95,8 +88,14 @@ const unreachable = () => ({
   tone: 'bad', head: noAnswer(status.observed_by),
   detail: (status.rolling_restart?.status === 'working'
     ? (status.rolling_restart.drain ? 'A drain of ' + status.rolling_restart.named[0] : 'A rolling restart') + ' was in progress. ' : '')
-    + sentence(whyLost) + ' What you see is from ' + clock(status.observed_at) + '. This page keeps trying.',
-  advice: { links: others().filter(o => o.id !== status.observed_by) },
+    + sentence(whyLost) + ' ' + age() + ' This page keeps trying.',
+  advice: [otherMembers(others().filter(o => o.id !== status.observed_by))],
+})
+
+// A browser does not tell a script why a connection has failed, so the page can only name the possible causes.
+const otherMembers = links => ({
+  links, lines: [links.length && links.every(o => noConnection.has(o.page)) && 'This page cannot reach ' + ids(links)
+    + ' either. That may be no outage: this browser may not trust the certificate there, or Origins may lack this page.'],
 })
 
 const uploading = () => ({
@@ -123,6 +122,7 @@ const failures = () => status.members.filter(m => m.state === 'failed')
 
 // notices returns the findings that are not in the header, and notes about data and bake time.
 function notices(top) {
+  if (wantsLogin !== null) return []
   const all = sent().findings.slice(top.leads ? 1 : 0).filter(f => f.severity !== 'ok' || f.topic === 'restart')
     .filter(f => f.topic !== 'run' || !alarmHolds()).map(present)
     .map(f => ({ tone: f.tone, lines: [f.head, f.detail] }))
@@ -157,14 +157,15 @@ function progress(at) {
   }
   if (!working() && downloading()) return transfer(d.received, d.size)
   if (!p.total || !working() && !over()) return null
-  const failed = failures().length, done = p.done + Math.max(0, p.skipped - (s.waves?.failed?.length || 0))
+  const failed = failures().length, skipped = Math.max(0, p.skipped - (s.waves?.failed?.length || 0))
   const share = { prepared: .25, restarting: .4, rejoining: .7 }
   const wave = working() && s.waves?.rollout.waves && s.waves.current ? ', wave ' + s.waves.current + ' of ' + s.waves.sizes.length : ''
   const took = s.run?.started_at && s.run.finished_at && (Date.parse(s.run.finished_at) - Date.parse(s.run.started_at)) / 1000
   return {
-    done: done / p.total, failed: failed / p.total,
+    done: p.done / p.total, failed: failed / p.total,
     moving: s.members.filter(inTurn).reduce((n, m) => n + (share[m.state] || .1), 0) / p.total,
-    count: single() ? '' : done + ' of ' + p.total + ' members done' + (failed ? ', ' + failed + ' failed' : '') + wave,
+    count: single() ? '' : p.done + ' of ' + p.total + ' members done' + (skipped ? ', ' + skipped + ' skipped' : '')
+      + (failed ? ', ' + failed + ' failed' : '') + wave,
     left: over() ? took && 'took ' + span(Math.ceil(took)) : !at.leads || !sent().left_ns ? ''
       : secondsLeft() >= 1 ? 'about ' + span(roughly(secondsLeft())) + ' left' : 'almost done',
   }
