@@ -36,6 +36,10 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum 
 	checks = append(checks, o.checkLeadershipTransfer(ctx, v), checkMembersChecked(v, unchecked))
 	if healthy.Result == api.Fail {
 		o.explainUnhealthy(&checks[0], v, unseen)
+	} else if o.isBehind(ctx, v) {
+		checks[0].Result = api.Fail
+		checks[0].Title = o.self + " " + doesNotFollowLog + "."
+		checks[0].Fix.Text = o.remedyForLag()
 	}
 
 	for i := range checks {

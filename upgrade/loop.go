@@ -120,6 +120,7 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 	var awaits []func()
 	for _, run := range []func(context.Context){
 		o.canary.Run, o.integrity.Run, o.successor.Run, o.observeReleases, o.trial.NoteObstacleToReturn, o.feed.Run,
+		o.progress.Run,
 	} {
 		awaits = append(awaits, runInBackground(ctx, run))
 	}

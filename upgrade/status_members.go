@@ -113,6 +113,10 @@ func (p *memberPoll) whyNotServing(v *decide.View, i int, member *StatusMember) 
 		return reasons.ServerNotReady
 	}
 
+	if member.ID == v.Self && p.selfBehind {
+		return reasons.CatchingUp
+	}
+
 	// A member is catching up if it responds, but the membership, which has had time to notice that, still reports it
 	// as unhealthy.
 	respondsUnnoticed := v.Members[i].Healthy && !p.listed[i].Healthy
@@ -163,6 +167,7 @@ func (o *Orchestrator) addMembersToStatus(ctx context.Context, v *decide.View, s
 type memberPoll struct {
 	listed     []cluster.Member // as the membership has reported them, before any was asked
 	inContact  bool             // the membership has reported some member as healthy
+	selfBehind bool             // this member does not follow the log
 	unready    []string         // the members that respond, but are not ready
 	duplicated []string         // the IDs that several servers share
 	reports    map[string]peerapi.Report
@@ -181,5 +186,6 @@ func (o *Orchestrator) pollMembers(ctx context.Context, v *decide.View) *memberP
 	poll.dueCertificates = o.peers.DueCertificates(ctx, v.Members)
 	poll.reports = o.askVersions(ctx, v)
 	poll.duplicated = v.Duplicates()
+	poll.selfBehind = o.isBehind(ctx, v)
 	return poll
 }

@@ -9,6 +9,7 @@ package progress
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -43,7 +44,9 @@ type Config struct {
 
 // A Checker checks that this member and others keep applying the log. It is safe for concurrent use.
 type Checker struct {
-	c Config
+	c       Config
+	asked   chan struct{} // wakes Run
+	lasting atomic.Bool   // the result of StaysBehind
 
 	mu      sync.Mutex
 	checked time.Time
@@ -51,7 +54,7 @@ type Checker struct {
 }
 
 // New returns a Checker that has not checked yet.
-func New(c Config) *Checker { return &Checker{c: c} }
+func New(c Config) *Checker { return &Checker{c: c, asked: make(chan struct{}, 1)} }
 
 // Stalled reports whether the last Check found that this member has stopped applying the replicated log.
 func (p *Checker) Stalled() bool {

@@ -283,3 +283,50 @@ func TestAcceptedOnlyOnALateReport(t *testing.T) {
 		wantCanaryAwaited(t, c, "does not confirm")
 	})
 }
+
+// selfReport returns what a member says about itself in its status, its checks and its health check.
+func selfReport(t *testing.T, p *Proc, id string) (notServing string, ready bool, health error) {
+	t.Helper()
+	status, err := p.Status(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := p.Check(t.Context(), api.CheckOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	i := slices.IndexFunc(status.Members, func(m api.StatusMember) bool { return m.ID == id })
+	return status.Members[i].NotServing, report.Ready, p.Healthy(t.Context())
+}
+
+func TestStalledMemberSaysSoBetweenRuns(t *testing.T) {
+	play(t, "lasting", App{}, func(t *testing.T, c *Replicated) {
+		c.With("m2", stall)
+		c.After(time.Second)
+		if reason, ready, health := selfReport(t, c.At("m2"), "m2"); reason != "CatchingUp" || ready || health != nil {
+			t.Errorf("at first: not serving for %q, ready %v, health %v", reason, ready, health)
+		}
+
+		c.After(15 * time.Second)
+		RefusedFor(t, c.At("m2").Healthy(t.Context()), "CatchingUp")
+
+		c.With("m2", unstall)
+		c.After(5 * time.Second)
+		if reason, ready, health := selfReport(t, c.At("m2"), "m2"); reason != "" || !ready || health != nil {
+			t.Errorf("after its recovery: not serving for %q, ready %v, health %v", reason, ready, health)
+		}
+	})
+
+	play(t, "for moments", App{}, func(t *testing.T, c *Replicated) {
+		for range 20 {
+			c.With("m2", stall)
+			time.AfterFunc(1500*time.Millisecond, func() { c.With("m2", unstall) })
+			c.After(100 * time.Millisecond)
+			if reason, ready, health := selfReport(t, c.At("m2"), "m2"); reason != "" || !ready || health != nil {
+				t.Fatalf("not serving for %q, ready %v, health %v", reason, ready, health)
+			}
+			c.After(2 * time.Second)
+		}
+	})
+}

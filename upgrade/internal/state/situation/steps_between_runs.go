@@ -65,7 +65,7 @@ func (p *plan) recoverMembers() {
 		return
 	}
 	if unsynced := p.notServing(reasons.CatchingUp); len(unsynced) > 0 {
-		p.add("check the log and the network of " + names(unsynced))
+		p.add("check the log, the disk and the network of " + names(unsynced))
 	}
 }
 
