@@ -88,6 +88,8 @@ func noteLoggedProgress(times *api.StatusTurn, line tracking.Line) {
 			// A standalone server logs no member.restarting, so its last earlier progress stands in.
 			times.Left = times.Ended
 		}
+	case line.Type == LineRolledBack && times.Left.IsZero():
+		times.Left = times.Ended // likewise, for a binary that has never rejoined
 	}
 	times.Ended = line.At
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -315,7 +316,42 @@ func (m *moment) failedFinding(title string) Finding {
 	if ReasonOf(value(run.Reason)).Contained {
 		severity = Warning
 	}
-	return aboutRun(severity, headline, Failure(status))
+
+	detail := Failure(status)
+	if impact := m.impactOfFailure(); impact != "" {
+		detail = strings.TrimSuffix(detail, ".") + ". " + impact
+	}
+	return aboutRun(severity, headline, detail)
+}
+
+// impactOfFailure says for how long the clients of the member that has failed the run were affected, or returns "" if
+// that is unknown. The record shows when they could be affected, but not whether the failed binary served some of them.
+func (m *moment) impactOfFailure() string {
+	run := runOf(&m.Status)
+	i := slices.IndexFunc(m.Members, func(member api.StatusMember) bool { return member.ID == value(run.FailedMember) })
+	if i < 0 || m.Members[i].Turn == nil || m.Members[i].Turn.Left.IsZero() {
+		return ""
+	}
+	member := &m.Members[i]
+	turn := member.Turn
+
+	clients := "Clients"
+	if !Single(&m.Status) {
+		clients += " of " + member.ID
+	}
+
+	if value(run.Reason) != reasons.PutBack {
+		if member.NotServing == "" {
+			return "" // nothing has recorded when it recovered
+		}
+		return clients + " have been affected since the restart at " + formatTime(turn.Left)
+	}
+
+	span := max(turn.Ended.Sub(turn.Left).Round(time.Second), time.Second).String()
+	if m.HandOver {
+		return clients + " may not have noticed, since the old process stood by; the attempt took " + span
+	}
+	return clients + " were affected for up to " + span + ", from the restart until " + run.From + " was back"
 }
 
 // versions returns the sorted, distinct versions of the members that respond.
