@@ -24,6 +24,10 @@ type DataOutcome struct {
 	// Rest is the path of the files that are left over: the unused backup, or the data that were moved aside.
 	Rest string `json:"rest,omitempty"`
 
+	// SetAside reports that a restored copy has replaced later writes, on this or any other member. Library version
+	// 0.7.0 shows that only by the Outcome [DataReplaced].
+	SetAside bool `json:"set_aside,omitempty"`
+
 	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }

@@ -19,3 +19,18 @@ func TestNoteData(t *testing.T) {
 		}
 	}
 }
+
+func TestNoteDataKeepsWritesSetAside(t *testing.T) {
+	replaced := tracking.DataOutcome{Member: "m1", Outcome: tracking.DataReplaced, SetAside: true}
+	unchecked := tracking.DataOutcome{Member: "m2", Outcome: tracking.DataUnchecked}
+
+	for _, order := range [][]tracking.DataOutcome{{replaced, unchecked}, {unchecked, replaced}} {
+		r := Run{ID: "A"}
+		for _, outcome := range order {
+			r.NoteData(outcome)
+		}
+		if !r.Data.SetAside {
+			t.Errorf("after %+v: %+v", order, r.Data)
+		}
+	}
+}

@@ -875,6 +875,7 @@ components:
             outcome: { $ref: "#/components/schemas/DataOutcome" }
             text: { type: string }
             rest: { type: string, description: "Path of the copy that was not used, or of what was put aside" }
+            set_aside: { type: boolean, description: "A restored copy has replaced later writes, on this or another member" }
     Analysis:
       type: object
       description: Canary analysis on one member; see docs/reference/canary.md. It may name a router pattern, but no path.

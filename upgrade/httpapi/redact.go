@@ -326,7 +326,8 @@ func redactRun(r runstate.Run) runstate.Run {
 func redactEnding(e *tracking.Ending) {
 	e.Text = redactFinalState(e.Text, e.Result, e.FailedMember, e.Reason)
 	e.Cut = redactCutWork(e.Cut)
-	e.Data = tracking.DataOutcome{Run: e.Data.Run, Member: e.Data.Member, Outcome: e.Data.Outcome}
+	e.Data = tracking.DataOutcome{Run: e.Data.Run, Member: e.Data.Member, Outcome: e.Data.Outcome,
+		SetAside: e.Data.SetAside}
 }
 
 // redactCutWork returns a copy of c, the report of application work that restarts interrupted, without the log texts

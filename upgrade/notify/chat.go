@@ -44,6 +44,9 @@ func summary(e upgrade.Ending) string {
 	if e.CancelNote.Reason != "" {
 		text += " Cancelled because: " + e.CancelNote.Reason
 	}
+	if setAside := situation.SetAsideText(&e.Data); setAside != "" {
+		text = strings.TrimSuffix(text, ".") + ". Warning: " + setAside + "; status shows where."
+	}
 	if e.Cut != nil { // restarts have aborted requests or jobs
 		text = strings.TrimSuffix(text, ".") + ". Work was cut on " + situation.CutText(e.Cut) + "."
 	}

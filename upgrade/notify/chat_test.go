@@ -132,3 +132,25 @@ func TestCutWorkIsInTheText(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestWritesSetAsideAreInTheText(t *testing.T) {
+	const path = "/var/lib/kvd/kvd.db.aside"
+	cases := []struct {
+		name string
+		data tracking.DataOutcome
+		want bool
+	}{
+		{name: "kept", data: tracking.DataOutcome{Outcome: tracking.DataKept}, want: false},
+		{name: "replaced", data: tracking.DataOutcome{Outcome: tracking.DataReplaced, Text: path, Rest: path}, want: true},
+		{name: "elsewhere", data: tracking.DataOutcome{Outcome: tracking.DataUnchecked, SetAside: true}, want: true},
+	}
+	for _, c := range cases {
+		e := ending()
+		e.Data = c.data
+
+		got := summary(e)
+		if strings.Contains(got, "writes were set aside") != c.want || strings.Contains(got, path) {
+			t.Errorf("%s: %s", c.name, got)
+		}
+	}
+}

@@ -73,13 +73,23 @@ func dataScenes() []adviceScene {
 			}},
 		{name: "the previous version has refused the data after crashes", on: standalone, code: CodeAlarm,
 			advice: "manual; rollback --restore-data; FILE",
-			config: withData(checkHook), verify: statesPriceOfRestore, enter: func(d *drill) {
+			config: withData(checkHook),
+			enter: func(d *drill) {
 				d.install("1.1.0")
 				d.crash("m1", 5)
+			},
+			verify: func(d *drill) {
+				statesPriceOfRestore(d)
+				d.prints("history", "kvd 1.1.0 -> 1.0.0  rollback")
+				d.prints("history", "failed: m1 returned to 1.1.0")
 			}},
 		{name: "data is kept", on: standalone, code: CodeFailed,
 			advice: "FILE; retry --skip-check failed-before; unstage",
 			config: withData(noDataHook), enter: failTrial("m1")},
+		{name: "data is restored after a trial", on: standalone, code: CodeFailed,
+			advice: "FILE; retry --skip-check failed-before; unstage",
+			config: withData(checkHook), enter: failTrial("m1"),
+			verify: func(d *drill) { d.prints("history", "later writes were set aside") }},
 		{name: "data fails the previous version", on: standalone, code: CodeFailed,
 			advice: "FILE; retry --skip-check failed-before; rollback --restore-data; unstage; put-back --restore-data",
 			config: withData(noDataHook), enter: func(d *drill) {

@@ -167,6 +167,14 @@ func (d *drill) exits(code int, line string, more ...string) *running {
 	return r
 }
 
+// prints runs a command, and fails the test unless its output contains want.
+func (d *drill) prints(line, want string) {
+	d.Helper()
+	if text := d.try(line).text(); !strings.Contains(text, want) {
+		d.Errorf("want %q:\n%s", want, text)
+	}
+}
+
 // document returns the output of the status command, which must fail exactly if that is critical or stale.
 func (d *drill) document() (doc situation.Document) {
 	d.Helper()

@@ -202,6 +202,9 @@ func (d *drill) follow(s adviceScene, command string, manual bool) {
 		d.until("the data is restored", func(now api.Status) bool {
 			return now.Members[0].Data != nil && len(now.Members[0].Data.Aside) > 0
 		})
+		if verb == "rollback" {
+			d.prints("history", "later writes were set aside")
+		}
 	}
 }
 

@@ -57,6 +57,8 @@ function drawHistory() {
       text('p', sentence(e.result + took + (e.by ? ', started by ' + byWhom(e.by, e.note) : '')), 'dim'),
       e.cancelled_by ? text('p', 'Cancelled by ' + byWhom(e.cancelled_by, e.cancel_note) + '.')
         : e.result !== 'finished' && text('p', sentence(e.text)),
+      (e.data?.set_aside || e.data?.outcome === 'replaced')
+        && text('p', 'A copy of the data was restored, and later writes were set aside.'),
       e.cut && text('p', 'Work was cut on ' + [...new Set(e.cut.lines.map(l => l.member))].join(', ')
         + (e.cut.total > e.cut.lines.length ? ' and others.' : '.')))
   }

@@ -293,6 +293,7 @@ func (j Journal) RolledBack(fileRemains bool) Journal {
 			Why:    j.Why,
 			At:     time.Now().UTC(),
 			Manual: j.EndedByOperator(),
+			Undone: j.Bake.Return.Done() && j.Bake.Return.Version == j.NewVersion,
 		}
 	}
 

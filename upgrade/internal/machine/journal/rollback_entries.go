@@ -31,6 +31,7 @@ type LocalRollback struct {
 	Why    string    `json:"why"`
 	At     time.Time `json:"at"`
 	Manual bool      `json:"manual,omitempty"` // an operator has run put-back
+	Undone bool      `json:"undone,omitempty"` // it is the return from a local rollback to From
 }
 
 // An Observer is a version that has had a turn here, and would observe a rollback to it.

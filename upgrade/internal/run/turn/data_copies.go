@@ -183,19 +183,32 @@ func (d *Data) addOutcome(v *decide.View, next *runstate.Run) {
 	if !stepReportsRollback(v, next) {
 		return
 	}
-	group := d.group()
-	if len(group) == 0 {
-		return
-	}
 
-	status := group.Status(v.Local.Version)
+	outcome := d.outcome(v)
 	stateBefore := v.Run.Turn(v.Self).State
 	neverPrepared := stateBefore == tracking.Granted || stateBefore == tracking.Claimed
-	if status.Outcome == "" || neverPrepared {
+	if outcome.Outcome == "" || neverPrepared {
 		return
 	}
-	next.NoteData(tracking.DataOutcome{Member: v.Self, Outcome: status.Outcome, Text: status.Text, Rest: status.Rest})
-	next.Add(v.Now, v.Self, "member.data", status.Text)
+	next.NoteData(outcome)
+	next.Add(v.Now, v.Self, "member.data", outcome.Text)
+}
+
+// outcome returns what the rollback to the running binary did with this member's data. It is zero if there was none.
+func (d *Data) outcome(v *decide.View) tracking.DataOutcome {
+	status := d.Status()
+	if status == nil || status.Outcome == "" {
+		return tracking.DataOutcome{}
+	}
+
+	wasReplaced := func(set *datafiles.Set) bool { return set.Status(v.Local.Version).Outcome == tracking.DataReplaced }
+	return tracking.DataOutcome{
+		Member:   v.Self,
+		Outcome:  status.Outcome,
+		Text:     status.Text,
+		Rest:     status.Rest,
+		SetAside: slices.ContainsFunc(d.group(), wasReplaced),
+	}
 }
 
 // stepReportsRollback reports whether the step from v.Run to next is the one in which this member would report a

@@ -32,7 +32,7 @@ func (t *Turn) ListLocalRollback(ctx context.Context, v *decide.View) {
 
 	reportedByRun := inRun && run.FailedMember == t.Self && run.Reason == reasons.PutBack
 	if !reportedByRun {
-		if err := t.Record.AddLocalRollback(ctx, run, t.endingOf(local, v.Fleet)); err != nil {
+		if err := t.Record.AddLocalRollback(ctx, run, t.endingOf(local, v)); err != nil {
 			t.Log.Warn("cannot add a local rollback to the history", "error", err)
 			return
 		}
@@ -57,8 +57,8 @@ func (t *Turn) mayStillReportRollback(run *runstate.Run, bake *journal.Bake) boo
 }
 
 // endingOf returns the entry of the history for a local rollback.
-func (t *Turn) endingOf(local journal.LocalRollback, inFleet bool) tracking.Ending {
-	sum := sha256.Sum256(fmt.Append(nil, t.rollbackIdentity(local, inFleet)))
+func (t *Turn) endingOf(local journal.LocalRollback, v *decide.View) tracking.Ending {
+	sum := sha256.Sum256(fmt.Append(nil, t.rollbackIdentity(local, v.Fleet)))
 
 	// The reason may go on to quote the application, which not every reader of the history may see.
 	why, _, _ := strings.Cut(local.Why, ": ")
@@ -77,6 +77,20 @@ func (t *Turn) endingOf(local journal.LocalRollback, inFleet bool) tracking.Endi
 	}
 	if local.Manual {
 		ending.By = "put-back"
+	}
+	if data := t.Data.outcome(v); data.SetAside {
+		ending.Data = data
+		ending.Data.Run = ending.ID
+	}
+
+	// The machine has returned from a restored binary, so the entry is about the rollback that has failed.
+	if local.Undone {
+		ending.From = local.To
+		ending.To = local.From
+		ending.Result = tracking.EndFailed
+		ending.Reason = reasons.PutBack
+		ending.FailedMember = t.Self
+		ending.Text = fmt.Sprintf("failed: %s returned to %s: %s %s", t.Self, local.To, local.From, why)
 	}
 	return ending
 }

@@ -90,3 +90,11 @@ func CanRestoreCopy(m api.StatusMember) bool {
 	}
 	return data.Outcome == tracking.DataUnchecked && data.CopyFor(m.Version) != nil
 }
+
+// SetAsideText returns the clause that a rollback has set writes aside, or "" if it has not. It names no path.
+func SetAsideText(data *tracking.DataOutcome) string {
+	if !data.SetAside && data.Outcome != tracking.DataReplaced {
+		return ""
+	}
+	return "a copy of the data was restored, and later writes were set aside"
+}

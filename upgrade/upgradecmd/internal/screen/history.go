@@ -36,6 +36,12 @@ func HistoryText(runs []tracking.Ending) []string {
 			}
 		}
 
+		if setAside := situation.SetAsideText(&e.Data); setAside != "" {
+			if e.Data.Outcome == tracking.DataReplaced && e.Data.Rest != "" {
+				setAside += ": " + term.Clean(e.Data.Rest)
+			}
+			lines = append(lines, "  "+setAside)
+		}
 		if e.Cut != nil {
 			lines = append(lines, "  work was cut on "+term.Clean(situation.CutText(e.Cut)))
 		}
