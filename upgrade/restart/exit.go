@@ -88,6 +88,7 @@ func (c ExitConfig) policy(ctx context.Context) error {
 	if checkRestartsOnExit(ctx, c.Code) != nil { // Check reports the reason
 		return errors.New("restart: exit: the check of this method fails")
 	}
+	supervisor.BackoffIn(ctx).ByExit = true
 	return checkPolicy(ctx)
 }
 

@@ -29,10 +29,26 @@ func checkPolicy(ctx context.Context) error {
 	if !isMain(props) {
 		return unsupervised{fmt.Sprintf("%s is not the main process of %s", e.self, e.unit)}
 	}
+	readBackoff(e, props, supervisor.BackoffIn(ctx))
+
 	if err := judgePolicy(e, props); err != nil {
 		return err
 	}
 	return judgeStartLimit(e, props, supervisor.Starts(ctx, startsForRollback))
+}
+
+// readBackoff stores the unit's pauses before a restart in backoff. RestartSteps needs systemd 254 or later.
+func readBackoff(e evidence, props map[string]string, backoff *supervisor.Backoff) {
+	const longest = 24 * time.Hour // keeps a sum of pauses from overflowing
+
+	backoff.Unit = e.unit
+	backoff.User = e.user
+	backoff.First = min(parseTimeSpan(props["RestartUSec"]), longest)
+	backoff.Steps, _ = strconv.Atoi(props["RestartSteps"])
+	backoff.Restarts, _ = strconv.Atoi(props["NRestarts"])
+	if limit := props["RestartMaxDelayUSec"]; limit != "infinity" {
+		backoff.Max = min(parseTimeSpan(limit), longest)
+	}
 }
 
 // judgeStartLimit returns a *PolicyError if the unit's start rate limit may permit fewer than starts restarts. The
@@ -83,7 +99,7 @@ func isMain(props map[string]string) bool {
 // unitProperties returns the properties of e.unit that concern restarts.
 func unitProperties(ctx context.Context, e evidence) (map[string]string, error) {
 	const names = "MainPID,Restart,RestartForceExitStatus,RestartPreventExitStatus,SuccessExitStatus," +
-		"RestartUSec,StartLimitBurst,StartLimitIntervalUSec,ExitType"
+		"RestartUSec,RestartSteps,RestartMaxDelayUSec,NRestarts,StartLimitBurst,StartLimitIntervalUSec,ExitType"
 	return supervisor.Unit{Name: e.unit, User: e.user}.Properties(ctx, names)
 }
 

@@ -3,6 +3,7 @@ package restart
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -61,6 +62,30 @@ func TestJudgeStartLimit(t *testing.T) {
 		var policy *supervisor.PolicyError
 		if warns := errors.As(err, &policy) && policy.Doubtful; warns != tt.warns || !warns && err != nil {
 			t.Errorf("%s: %v", tt.name, err)
+		}
+	}
+}
+
+func TestReadBackoff(t *testing.T) {
+	tests := []struct {
+		name  string
+		props map[string]string
+		want  time.Duration // for three failed starts
+	}{
+		{name: "before RestartSteps", props: map[string]string{"RestartUSec": "1min 30s"}, want: 270 * time.Second},
+		{name: "steps without a limit",
+			props: map[string]string{"RestartUSec": "1s", "RestartSteps": "2", "RestartMaxDelayUSec": "infinity"},
+			want:  3 * time.Second},
+		{name: "steps, after one restart",
+			props: map[string]string{"RestartUSec": "1s", "RestartSteps": "2", "RestartMaxDelayUSec": "16s", "NRestarts": "1"},
+			want:  (4 + 16 + 16) * time.Second},
+		{name: "no end", props: map[string]string{"RestartUSec": "infinity"}, want: 72 * time.Hour},
+	}
+	for _, test := range tests {
+		var backoff supervisor.Backoff
+		readBackoff(evidence{unit: "app.service"}, test.props, &backoff)
+		if got := backoff.Before(3); got != test.want {
+			t.Errorf("%s: got %v, want %v", test.name, got, test.want)
 		}
 	}
 }

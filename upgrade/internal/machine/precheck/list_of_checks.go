@@ -74,8 +74,8 @@ func (p Machine) list() []prereq {
 		{id: api.CheckRestartPolicy, severity: api.Blocker, skippable: true,
 			title: "The server is restarted if it exits.",
 			why:   "a new binary that crashes is rolled back at its next start", run: p.restartPolicy},
-		{id: FailedStart, severity: api.Warning, title: "The cost of a failed start is known.",
-			why: "a release that hangs at its start, or never becomes ready, looks like a slow one", run: p.failedStart,
+		{id: FailedStart, severity: api.Warning, skippable: true, title: "The cost of a failed start is known.",
+			why: "a release is rolled back only once it has used up its time or its starts", run: p.failedStart,
 			overdue: func(string) finding { return finding{Result: omitted} }},
 
 		// The running server and the new binary. These checks enforce their own time limits.
