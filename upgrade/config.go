@@ -89,7 +89,8 @@ type Config struct {
 	//
 	// It is called for a check, a plan and a start, before this member drains, and again before Stop if seconds have
 	// passed since. It must change nothing, and is limited to ten seconds. A panic counts as an error. A timeout does
-	// not refuse a rollback, and neither does an error of x509.Certificate.Verify.
+	// not refuse a rollback, and neither does an error of x509.Certificate.Verify. An operator's rollback is only warned
+	// of any error, since the settings may already be those of the previous version.
 	//
 	// If Startable is nil, the check warns about privileges that the server has dropped since it started. Otherwise the
 	// hook is trusted to know whether the next start needs them.

@@ -59,6 +59,8 @@ func withoutHealthy(v *decide.View, ids []string) []string {
 // It returns this member's result, and a refusal if a member that is not excluded cannot.
 func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r runstate.Run,
 	request decide.Launch) (runstate.Checked, error) {
+	r.By = request.By // some checks only warn an operator
+
 	// Check this member and the others concurrently.
 	var refusals []*Refusal
 	var others sync.WaitGroup

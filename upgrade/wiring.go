@@ -382,6 +382,7 @@ func (c Config) machine(s *guard.Started, customReplacer bool) precheck.Machine 
 		Platform:       s.Platform(),
 		Companions:     c.Companions,
 		CustomReplacer: customReplacer,
+		Version:        s.Identity.Version,
 		Copier:         c.Capabilities,
 		Method:         c.Restart,
 		Certificates:   &s.Certificates,

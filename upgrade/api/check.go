@@ -119,6 +119,8 @@ type Check struct {
 	Skippable bool `json:"skippable"`
 	// Reason is the machine-readable reason for rejecting an archive or a restart, as in [Refusal.Reason].
 	Reason string `json:"reason,omitempty"`
+	// Objector is the version whose Startable hook has failed the check, if that is the cause.
+	Objector string `json:"objector,omitempty"`
 	// At is the time at which the check ran.
 	At time.Time `json:"at"`
 }
@@ -162,6 +164,8 @@ type CheckOptions struct {
 	Rollback string
 	// RestoreData makes the Rollback check assume that the member also restores the copy of its data.
 	RestoreData bool
+	// Unattended makes the Rollback check assume an automatic rollback, whose warnings no operator confirms.
+	Unattended bool
 
 	// Installed checks a restart of all members with [RestartOptions.Installed] instead of an upgrade. Only Skip,
 	// AllowOutage, Here and Probe apply to it. Without Probe, an installed file that is new stays unchecked.

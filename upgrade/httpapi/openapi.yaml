@@ -554,6 +554,10 @@ paths:
           in: query
           description: It would go back with the copy of its data
           schema: { $ref: "#/components/schemas/Flag" }
+        - name: unattended
+          in: query
+          description: The rollback is automatic, so no operator confirms its warnings
+          schema: { $ref: "#/components/schemas/Flag" }
         - $ref: "#/components/parameters/Skip"
         - $ref: "#/components/parameters/Forget"
         - $ref: "#/components/parameters/Probe"
@@ -1055,6 +1059,7 @@ components:
             command: { type: string, description: Ready to paste }
             where: { type: string, description: Member to run it on }
         skippable: { type: boolean, description: whether it makes sense to go on without it }
+        objector: { type: string, description: The version whose Startable hook has failed the check }
         reason: { type: string }
         at: { $ref: "#/components/schemas/Time" }
     Checks: { type: [array, "null"], items: { $ref: "#/components/schemas/Check" } }

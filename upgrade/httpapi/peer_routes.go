@@ -37,6 +37,7 @@ func (h *Handler) peerCheck(c *call) (reply, error) {
 	options.Here = true
 	options.Rollback = query.Get("rollback")
 	options.RestoreData = query.Has("restore-data")
+	options.Unattended = query.Has("unattended")
 
 	report, err := h.c.Upgrader.Check(c.r.Context(), options)
 	if err != nil {

@@ -67,6 +67,7 @@ func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		opt := api.CheckOptions{Here: true, Skip: r.URL.Query()["skip"], Probe: r.URL.Query().Has("probe")}
 		opt.Rollback, opt.RestoreData = r.URL.Query().Get("rollback"), r.URL.Query().Has("restore-data")
+		opt.Unattended = r.URL.Query().Has("unattended")
 		opt.Installed = r.URL.Query().Has("installed")
 		if r.Body != nil {
 			if err := json.NewDecoder(r.Body).Decode(&opt.Head); err != nil {

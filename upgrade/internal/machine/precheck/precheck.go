@@ -50,6 +50,7 @@ const (
 // leave no lasting changes. They may run at any time, including concurrently.
 type Machine struct {
 	Member         string
+	Version        string          // of the running binary
 	Program        binfile.Program // the running binary; zero if it was not found
 	Names          []string        // other names that the binary may have in an archive
 	Platform       archive.Platform
@@ -65,6 +66,7 @@ type Machine struct {
 	Journal        error                  // why the journal could not be read when the server was started
 	Disabled       error                  // why the server refuses upgrades; nil if it does not
 	Rollback       bool                   // set for a rollback; RollbackDigest implies it
+	Confirmed      bool                   // an operator has requested the rollback, and was warned of its risks
 	Failed         []journal.FailedBinary // binaries that were rolled back on this machine
 	RollbackDigest archive.Digest         // digest of the previous binary, if it is installed instead of a release
 
@@ -129,6 +131,8 @@ type finding struct {
 	Seen   string
 	Fix    api.Fix
 	Warns  bool // downgrades a failure from blocker to warning
+
+	Objector string // the version whose Startable hook has failed
 
 	// Hopeless marks a failure with which the upgrade cannot succeed. Skipping the check is still possible, but is not
 	// suggested.
@@ -223,6 +227,7 @@ func (p Machine) check(ctx context.Context, q prereq) api.Check {
 		At:        time.Now(),
 		Title:     cmp.Or(found.Title, q.title),
 		Fix:       found.Fix,
+		Objector:  found.Objector,
 	}
 	if found.Warns {
 		result.Severity = api.Warning

@@ -57,8 +57,15 @@ func (p Machine) askStartable(ctx context.Context) finding {
 		f.Warns = p.rollsBack()
 		return f
 	}
-	return fails("The server could not start again.", err.Error(),
-		"Fix this first: neither the new binary nor the old one would start. The server keeps running meanwhile.", "")
+
+	running := cmp.Or(p.Version, "the running version")
+	f := fails("The server could not start again.", err.Error(), "Fix this first: "+running+
+		" objects, so it could not return if the next binary fails. The server keeps running meanwhile.", "")
+	f.Objector = running
+
+	// A rollback may need the previous settings, which this version rejects. Only an operator knows whether that is so.
+	f.Warns = p.rollsBack() && p.Confirmed
+	return f
 }
 
 // startableTimedOut reports whether err, the error of the Startable hook, counts as a timeout. It does if the hook hung

@@ -19,7 +19,13 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, target string
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
-	opt := api.CheckOptions{Here: true, Skip: l.Skip, Rollback: target, RestoreData: l.RestoreData}
+	opt := api.CheckOptions{
+		Here:        true,
+		Skip:        l.Skip,
+		Rollback:    target,
+		RestoreData: l.RestoreData,
+		Unattended:  decide.IsAutomatic(l.By),
+	}
 	check := o.checker(ctx, v.Members, opt)
 	refusals := make([]*api.Refusal, len(v.Members))
 	o.each(v.Members, func(i int, m cluster.Member) {

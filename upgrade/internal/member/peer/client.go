@@ -120,6 +120,9 @@ func checkQuery(opt api.CheckOptions) url.Values {
 	if opt.Rollback != "" {
 		query.Set("rollback", opt.Rollback)
 	}
+	if opt.Unattended {
+		query.Set("unattended", "1")
+	}
 	if opt.RestoreData {
 		query.Set("restore-data", "1")
 	}

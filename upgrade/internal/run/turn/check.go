@@ -93,6 +93,7 @@ func (c *Checker) KeepsCapabilities(ctx context.Context, skip []string) error {
 func (c *Checker) restartable(ctx context.Context, r *runstate.Run) error {
 	m := c.machine(r.Overrides)
 	m.Rollback = r.Kind == tracking.KindRollback
+	m.Confirmed = !decide.IsAutomatic(r.By)
 	return m.Restartable(ctx)
 }
 

@@ -57,6 +57,7 @@ func (c *Checker) checkMachineForArchive(ctx context.Context, run *runstate.Run,
 	machine := c.machineFor(release, skip)
 	machine.Withdrawn = nil
 	machine.Rollback = true
+	machine.Confirmed = !decide.IsAutomatic(run.By)
 	result, checks := c.checkRelease(ctx, machine, run.ID, release)
 	result.FromArchive = true
 	result.Version = cmp.Or(result.Version, to)

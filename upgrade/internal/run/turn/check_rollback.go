@@ -45,6 +45,9 @@ func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api
 		Archive: runstate.Archive{Version: opt.Rollback},
 		Rules:   tracking.Rules{RestoreData: opt.RestoreData},
 	}
+	if opt.Unattended {
+		rollback.By = decide.ByAnalysis // stands for any automatic requester
+	}
 	result, refusal := c.ForRollback(ctx, v, &rollback, opt.Skip)
 
 	report.Ready = refusal == nil
@@ -123,7 +126,7 @@ func (c *Checker) checkRollbackToPrevious(ctx context.Context, v *decide.View, r
 	if refusal := c.checkTarget(ctx, v, *target, run.Rules.RestoreData, skip); refusal != nil {
 		return result, refusal
 	}
-	return result, c.checkMachine(ctx, *target, skip, run.Rules.RestoreData)
+	return result, c.checkMachine(ctx, run, *target, skip)
 }
 
 // selectTarget makes the kept binary of version the previous one. The caller holds the target.
@@ -212,13 +215,13 @@ func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journa
 	return c.checkData(ctx, v, target, restore, skip)
 }
 
-// checkMachine runs the checks of package precheck for a rollback to target, and probes that binary. restore is whether
-// the rollback restores the copy of the data.
-func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string,
-	restore bool) (refusal *api.Refusal) {
+// checkMachine runs the checks of package precheck for run, a rollback to target, and probes that binary.
+func (c *Checker) checkMachine(ctx context.Context, run *runstate.Run, target journal.RollbackTarget,
+	skip []string) (refusal *api.Refusal) {
 	machine := c.machine(skip)
 	machine.RollbackDigest = target.Old
-	if restore { // ignore earlier failures of the target, since the data may have caused them
+	machine.Confirmed = !decide.IsAutomatic(run.By)
+	if run.Rules.RestoreData { // ignore earlier failures of the target, since the data may have caused them
 		machine.Failed = nil
 	}
 

@@ -1,7 +1,9 @@
 package preview
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -41,9 +43,28 @@ func (r *rollback) relevant(checks []api.Check) (relevant []api.Check) {
 		if check.Result != api.Fail || !slices.Contains(ids, check.ID) || slices.Contains(r.Excluded, check.Member) {
 			continue
 		}
-		relevant = append(relevant, check)
+
+		switch check.Objector {
+		case "":
+			relevant = append(relevant, check)
+		case r.To: // the member runs the target, and does not restart
+		default:
+			relevant = append(relevant, r.objectionAsWarning(check))
+		}
 	}
 	return relevant
+}
+
+// objectionAsWarning returns check, which the Startable hook of the version to leave has failed, as the warning that it
+// is in an operator's rollback.
+func (r *rollback) objectionAsWarning(check api.Check) api.Check {
+	target := cmp.Or(r.To, "the previous version")
+	check.Severity = api.Warning
+	check.Title = check.Objector + ", which this rollback replaces, could not start again:"
+	check.Seen = strconv.Quote(check.Seen)
+	check.Fix.Text = "none, if the settings are already those of " + target +
+		". If they have a mistake, correct it first: neither version may start."
+	return check
 }
 
 // CheckWarnings describes the failed checks. Members with the same finding share one warning.
