@@ -31,7 +31,7 @@ import (
 //	NotPackaged         with opt.Installed: this is a fleet, or a member lacks PRODUCT_NO_UPGRADE
 //	Downgrade           with opt.Installed: this member's file is older; DataNotReadable if it cannot use the data
 //	EarlierVersion      a member does not support rolling restarts, or an option
-//	PrerequisiteFailed  this member could not start again; the others check that in their turn
+//	PrerequisiteFailed  a member could not start again; one that answers too slowly checks that in its turn
 func (o *Orchestrator) Restart(ctx context.Context, opt api.RestartOptions) (string, error) {
 	return o.rolling.Begin(ctx, runID(), opt)
 }

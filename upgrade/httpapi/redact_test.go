@@ -99,12 +99,14 @@ func TestCheckProbes(t *testing.T) {
 		right              httpapi.Right // the caller's additional permission
 		want               api.CheckOptions
 	}{
-		"who may run":       {"GET", "check?probe=1", "", httpapi.RightRun, api.CheckOptions{Probe: true}},
-		"plan":              {"GET", "plan?probe=1", "", httpapi.RightRun, api.CheckOptions{Probe: true}},
-		"who may look":      {"GET", "check?probe=1", "", "", api.CheckOptions{}},
-		"not asked for":     {"GET", "check", "", httpapi.RightRun, api.CheckOptions{}},
-		"not here":          {"POST", "check", head, httpapi.RightRun, api.CheckOptions{}},
-		"a member":          {"POST", "peer/check?probe=1&skip=container", "", httpapi.RightPeer, api.CheckOptions{Here: true, Probe: true, Skip: []string{"container"}}},
+		"who may run":   {"GET", "check?probe=1", "", httpapi.RightRun, api.CheckOptions{Probe: true}},
+		"plan":          {"GET", "plan?probe=1", "", httpapi.RightRun, api.CheckOptions{Probe: true}},
+		"who may look":  {"GET", "check?probe=1", "", "", api.CheckOptions{}},
+		"not asked for": {"GET", "check", "", httpapi.RightRun, api.CheckOptions{}},
+		"not here":      {"POST", "check", head, httpapi.RightRun, api.CheckOptions{}},
+		"a member":      {"POST", "peer/check?probe=1&skip=container", "", httpapi.RightPeer, api.CheckOptions{Here: true, Probe: true, Skip: []string{"container"}}},
+		"an automatic rollback": {"POST", "peer/check?rollback=1&unattended=1", "", httpapi.RightPeer,
+			api.CheckOptions{Here: true, Rollback: "1", Unattended: true}},
 		"a member, no word": {"POST", "peer/check", head, httpapi.RightPeer, api.CheckOptions{Here: true}},
 	} {
 		f := staged()

@@ -105,8 +105,9 @@ func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 		}
 		for _, fails := range []bool{false, true} {
 			r := *c.check(fails)
-			fits("check", screen.CheckText(v, r, "", false), screen.CheckPlain(plain, r))
-			fits("plan", screen.PlanText(v, c.plan(fails), ""), refusalLines(plain, CodeRefused, refusalOf(r.Checks), ""))
+			next := screen.Commands{Again: []string{"check"}, Run: []string{"start"}}
+			fits("check", screen.CheckText(v, r, next, false), screen.CheckPlain(plain, r))
+			fits("plan", screen.PlanText(v, c.plan(fails), next), refusalLines(plain, CodeRefused, refusalOf(r.Checks), ""))
 		}
 	}
 }

@@ -97,6 +97,17 @@ func previewRefuses(change func(*script), reason, member, message string) func(*
 	}
 }
 
+// startRefused returns change, followed by making the server refuse a start because the run is being cancelled.
+func startRefused(change func(*script)) func(*script) {
+	return func(s *script) {
+		change(s)
+		s.Refuse = map[string]httpapi.Error{"run": {
+			Type: string(upgrade.Conflict), Code: 409, Reason: "Cancelling", Messages: []string{"run 7K3F is being cancelled"},
+			Remedy: "wait until it is removed, and then stage an archive again",
+		}}
+	}
+}
+
 // isCommitted makes the server refuse the preview of a rollback because of a commit.
 var isCommitted = previewRefuses(nil, "Committed", "", "the upgrade was committed by jane at 2026-11-22T12:01:53Z")
 

@@ -37,16 +37,19 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 	ask := func(c client, ctx context.Context, opts api.CheckOptions) (api.CheckReport, error) {
 		return s.checkUpgradeOrRestart(ctx, c, opts)
 	}
-	report, file, err := requestReport(ctx, s, args, "checking", ask)
+	report, next, err := requestReport(ctx, s, args, "checking", ask)
 	if err != nil {
 		return err
+	}
+	if report.Archive == nil {
+		next.Run = nil
 	}
 	s.document(report, func() []string {
 		v := s.outView(0)
 		if v.Plain || !s.out.TTY {
 			return screen.CheckPlain(v, report)
 		}
-		return screen.CheckText(v, report, file, flagBool(s.cmd, "all"))
+		return screen.CheckText(v, report, next, flagBool(s.cmd, "all"))
 	})
 	if !report.Ready {
 		refusal := refusalOf(report.Checks)
@@ -84,43 +87,50 @@ func describesUpgrade(opts api.CheckOptions) bool {
 }
 
 // requestReport calls ask, which requests a check or a plan, for the archive file in args, if there is one. It
-// returns the report and the file's name, or "". doing is the progress text.
+// returns the report and the commands to suggest. doing is the progress text.
 func requestReport[T any](ctx context.Context, s *session, args []string, doing string,
-	ask func(client, context.Context, api.CheckOptions) (T, error)) (report T, file string, err error) {
+	ask func(client, context.Context, api.CheckOptions) (T, error)) (report T, next screen.Commands, err error) {
 	if len(args) > 1 {
-		return report, "", usagef("one FILE at a time")
+		return report, next, usagef("one FILE at a time")
 	}
 	s.onInterrupt("Nothing was changed.")
 
 	var c client
 	var before api.Status
 	opts := s.runOptions.ForCheck()
+	next.Again = []string{s.cmd.Name()}
 	if len(args) == 0 {
 		c, err = s.connect(ctx)
 		if err != nil {
-			return report, "", err
+			return report, next, err
 		}
 		opts.Probe = true // the staged archive is used, so its binary can be started to query its version
 
 		before, _ = c.Status(ctx) // ask reports why the server is unavailable
+		next.Run = []string{"start"}
+		if before.Status == string(tracking.Failed) {
+			next.Run = []string{"retry"}
+		}
 	} else {
 		var upload *archiveFile
 		upload, c, before, err = s.openUpload(ctx, args[0])
 		if err != nil {
-			return report, "", err
+			return report, next, err
 		}
 		upload.Close() // only its head is sent
 		opts.Head = &upload.Head
-		file = cli.FileWord(args[0])
+
+		next.Run = []string{cli.FileWord(args[0])}
+		next.Again = append(next.Again, next.Run...)
 	}
 
 	if err := refuseOldServer(&before); err != nil { // it would call itself ready
-		return report, "", err
+		return report, next, err
 	}
 
 	s.reporter.Doing(doing)
 	report, err = ask(c, ctx, opts)
-	return report, file, err
+	return report, next, err
 }
 
 // refusalOf summarizes failed checks as a refusal. A rejected archive takes precedence over other failures, and gets
@@ -129,7 +139,7 @@ func refusalOf(checks []api.Check) *api.Refusal {
 	refusal := &api.Refusal{
 		Kind:    api.NotReady,
 		Reason:  reasons.NotReady,
-		Message: screen.NotReadyText(checks, false),
+		Message: screen.NotReadyText(checks),
 		Checks:  screen.Problems(checks),
 	}
 

@@ -22,12 +22,15 @@ impact on clients, and the rollback target. Nothing is changed. An upgrade with
 }
 
 func runPlan(ctx context.Context, s *session, args []string) error {
-	plan, file, err := requestReport(ctx, s, args, "planning", client.Plan)
+	plan, next, err := requestReport(ctx, s, args, "planning", client.Plan)
 	if err != nil {
 		return err
 	}
 
-	s.document(plan, func() []string { return screen.PlanText(s.outView(0), &plan, file) })
+	if next.Run[0] != "retry" { // a retry keeps the plan of the failed run
+		next.Run = append(next.Run, "--plan", plan.ID)
+	}
+	s.document(plan, func() []string { return screen.PlanText(s.outView(0), &plan, next) })
 	if !plan.Ready {
 		refusal := refusalOf(plan.Problems)
 		return &ExitError{Code: codeOfRefusal(refusal), Err: refusal}

@@ -37,8 +37,10 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 	if err := s.confirmReplaced(ctx, &before); err != nil {
 		return err
 	}
-	if err := s.checkNextStart(ctx, c, tracking.Failed); err != nil {
-		return err
+	if before.Status == string(tracking.Failed) {
+		if err := s.checkNextStart(ctx, c); err != nil {
+			return err
+		}
 	}
 
 	return s.startFollowUp(ctx, c, before, followUp{

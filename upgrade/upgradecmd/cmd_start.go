@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -36,36 +35,29 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("start takes no arguments; to stage and start FILE in one:  %s", s.tree.hint(s.cmd, fileWord(args[0])))
 	}
-	c, _, err := s.begin(ctx, nil, "")
+	c, before, err := s.begin(ctx, nil, "")
 	if err != nil {
 		return err
 	}
 
-	if err := s.checkNextStart(ctx, c, tracking.Staged); err != nil {
-		return err
+	if before.Status == string(tracking.Staged) {
+		if err := s.checkNextStart(ctx, c); err != nil {
+			return err
+		}
 	}
-
 	if s.startWaits() {
 		return s.startAndWatch(ctx, c)
 	}
 
-	before, err := c.Status(ctx)
-	if err != nil {
-		return err
-	}
-	if err := checkNotCancelling(&before); err != nil {
-		return err
-	}
 	if err := s.requestStart(ctx, c, &before); err != nil {
 		return err
 	}
 
 	// The request also succeeds if the run had already started.
-	if s.reportExistingRun(&before) {
-		return nil
+	if !s.reportExistingRun(&before) {
+		s.reportStarted(before)
+		s.printUnfinished("upgrade")
 	}
-	s.reportStarted(before)
-	s.printUnfinished("upgrade")
 	return nil
 }
 
@@ -84,27 +76,6 @@ func (s *session) startWaits() bool {
 
 	answeredPrompt := s.answers != nil
 	return answeredPrompt
-}
-
-// checkNotCancelling returns a refusal if the run in status is being cancelled, with or without a rollback to follow.
-func checkNotCancelling(status *api.Status) error {
-	if situation.PendingRollback(status) != nil {
-		return &api.Refusal{
-			Kind:    api.Conflict,
-			Reason:  reasons.Cancelling,
-			Message: screen.PendingRollbackText(status),
-			Remedy:  "wait until that is done, and then stage an archive again",
-		}
-	}
-	if situation.Cancelling(status) {
-		return &api.Refusal{
-			Kind:    api.Conflict,
-			Reason:  reasons.Cancelling,
-			Message: "the " + situation.Kind(status.Run) + " is being cancelled",
-			Remedy:  "wait until it is cancelled, and then stage an archive again",
-		}
-	}
-	return nil
 }
 
 // reportExistingRun reports whether the run in before had already finished or was in progress. If so, it prints that
@@ -177,22 +148,14 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		return s.startStaged(ctx, c, before)
 	}
 
-	// The run may have ended. The start request then retries a failed run, and changes nothing for a finished one.
-	if situation.Ended(&before) {
-		if err := s.requestStart(ctx, c, &before); err != nil {
-			return err
-		}
-		if before.Status == string(tracking.Finished) {
-			s.reportExistingRun(&before)
-			s.setFinalStatus(before)
-			return alarmError(&before) // there is nothing to watch; nil unless the release is unhealthy
-		}
-	}
-
-	// The server decides the remaining cases: there is no run, or the run is being staged, is in progress, or had
-	// failed. For a run that had failed, this repeats the request above.
+	// In any other state, the server refuses the request, or takes it for a repetition.
 	if err := s.requestStart(ctx, c, &before); err != nil {
 		return err
+	}
+	if situation.Finished(&before) {
+		s.reportExistingRun(&before)
+		s.setFinalStatus(before)
+		return alarmError(&before) // there is nothing to watch; nil unless the release is unhealthy
 	}
 	if before.Status == string(tracking.Working) {
 		s.warnBegun(&before)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/preview"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -42,14 +41,10 @@ func (s *session) confirmRestart(ctx context.Context) error {
 }
 
 // checkNextStart lets an interactive operator back out if the server's checks warn that it may fail to restart, or that
-// a rollback would not restore its data. It does nothing unless the upgrade is in the state from, the only one in which
-// the calling command starts a run. It ignores blocking failures, which the start itself reports.
-func (s *session) checkNextStart(ctx context.Context, c client, from tracking.Status) error {
+// a rollback would not restore its data. It ignores blocking failures, which the start itself reports.
+func (s *session) checkNextStart(ctx context.Context, c client) error {
 	if s.yes || !s.interactive() {
 		return nil
-	}
-	if now, err := c.Status(ctx); err != nil || now.Status != string(from) {
-		return err
 	}
 	s.reporter.Doing("checking")
 	report, err := c.Check(ctx, api.CheckOptions{Skip: s.runOptions.Skip, Forget: s.runOptions.Forget})

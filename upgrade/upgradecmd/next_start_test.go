@@ -62,3 +62,18 @@ func testAsksAbout(t *testing.T, check string) {
 		})
 	}
 }
+
+// A check or a plan suggests the command that the server accepts: after a failed run, that is retry.
+func TestCheckSuggestsWhatIsAccepted(t *testing.T) {
+	for _, verb := range []string{"check", "plan"} {
+		failed := func(s *script) {
+			s.Begin.Status["status"] = "failed"
+			s.Check.Ready = true
+			s.Plan.Ready = true
+		}
+		r := run(t, setup{script: "alone", change: failed, width: 80, args: upgradeWords(verb)})
+		if !strings.Contains(r.text(), "Run it:  provd upgrade retry\n") {
+			t.Error(r.text())
+		}
+	}
+}

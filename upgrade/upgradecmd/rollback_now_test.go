@@ -101,7 +101,6 @@ func TestRollbackNow(t *testing.T) {
 		{"put back at the machine", "", backBefore, "rollback --now --watch --yes", CodeOK,
 			[]string{"nothing left to roll back: provd 4.11.2 on m1 m2 m3. -- exit"}, 1},
 		{"unstage meanwhile", "", stillCancelling, "unstage --yes", CodeRefused, []string{one, "then cancel it"}, 0},
-		{"start meanwhile", "", stillCancelling, "start", CodeRefused, []string{one, "wait until that is done"}, 0},
 		{"without --now", "", previewRefuses(backNow, "RunInProgress", "", "a run is installing"), "rollback --yes", CodeRefused, []string{"(RunInProgress)", "cancel it and roll back:  provd upgrade rollback --now"}, 0},
 	} {
 		r := run(t, setup{script: "cluster-working", width: 120, stdin: c.stdin, change: c.change, args: append([]string{"upgrade"}, strings.Fields(c.args)...)})

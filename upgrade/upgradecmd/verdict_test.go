@@ -19,7 +19,7 @@ func TestGoldenVerdicts(t *testing.T) {
 		{"status-kept-down", setup{script: "cluster-finished", width: 80, change: keptAway, args: []string{"upgrade", "status"}}, CodeNeedsHands},
 		{"cancelled-put-back-watched", setup{script: "cluster-working", width: 80, change: cancelledThenBack, args: []string{"upgrade", "status", "--watch"}}, CodeCancelled},
 		{"cancelled-put-back-by", setup{script: "cluster-working", width: 80, change: cancelledThenBack, args: []string{"upgrade", "unstage", "--yes"}}, CodeOK},
-		{"start-cancelling", setup{script: "cluster-working", width: 80, change: isCancelling, args: []string{"upgrade", "start"}}, CodeRefused},
+		{"start-cancelling", setup{script: "cluster-working", width: 80, change: startRefused(isCancelling), args: []string{"upgrade", "start"}}, CodeRefused},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			makeArchive(t)

@@ -14,32 +14,6 @@ import (
 // maxFindings is how many findings a brief screen names.
 const maxFindings = 4
 
-// A finding is the first check of a kind, and all members on which that check has the same result.
-type finding struct {
-	api.Check
-	on []string
-}
-
-// findings groups checks by ID, result and severity, ignoring each member's details. A problem that many members share
-// can then be printed once.
-func findings(checks []api.Check) []finding {
-	type kind struct{ id, result, severity string }
-
-	var list []finding
-	indexOf := map[kind]int{}
-	for _, c := range checks {
-		key := kind{c.ID, string(c.Result), string(c.Severity)}
-		i, seen := indexOf[key]
-		if !seen {
-			i = len(list)
-			indexOf[key] = i
-			list = append(list, finding{Check: c})
-		}
-		list[i].on = append(list[i].on, subjectOf(c))
-	}
-	return list
-}
-
 // findingParts returns a phrase such as "journal on 3 members" for each group of like checks.
 func findingParts(checks []api.Check) (parts []string) {
 	for _, f := range findings(checks) {
@@ -114,21 +88,6 @@ func checkedLines(v term.View, r api.CheckReport) []string {
 		"Members   " + strings.Join(results.parts("%d %s"), ", "),
 		"Versions  " + oneLine(v, versions.parts("%d on %s")),
 	}
-}
-
-// briefReadyText summarizes the passed pre-upgrade checks of a large cluster, with counts instead of names. later lists
-// the members that will run their checks only when the upgrade starts.
-func briefReadyText(r api.CheckReport, later unasked) string {
-	text := humanize.Count(len(r.Members)-len(later), "member", "members") + " ready"
-	if len(later) > 0 {
-		text += fmt.Sprintf(", %d checked at start", len(later))
-	}
-	warned := Problems(r.Checks)
-	if len(warned) == 0 {
-		return text
-	}
-	examples := andMore(findingParts(warned), maxParts, ", ")
-	return text + ", " + humanize.Count(len(warned), "warning", "warnings") + " (" + examples + ")"
 }
 
 // briefChecks abridges the check results of a large cluster for scripts. It returns one example for each of the first

@@ -121,53 +121,57 @@ func selfChecked(checks []api.Check) map[string]bool {
 	return ids
 }
 
-// mergeIdentical merges checks that differ only in member and time into one that lists all their members.
-func mergeIdentical(checks []api.Check) []api.Check {
-	var groups [][]api.Check
+// A finding is the first of some like checks, and the members of them all.
+type finding struct {
+	api.Check
+	on []string
+}
+
+// groupChecks groups the checks for which key has the same result, in order of first appearance.
+func groupChecks(checks []api.Check, key func(api.Check) api.Check) (groups []finding) {
 	indexOf := map[api.Check]int{}
 	for _, c := range checks {
-		key := withoutMemberDetails(c)
-		i, seen := indexOf[key]
-
-		// Start a group for a new key. A check of the archive or the cluster has no member to list, and so always
-		// starts its own group.
-		if !seen || c.Member == "" {
+		i, seen := indexOf[key(c)]
+		if !seen {
 			i = len(groups)
-			indexOf[key] = i
-			groups = append(groups, nil)
+			indexOf[key(c)] = i
+			groups = append(groups, finding{Check: c})
 		}
-		groups[i] = append(groups[i], c)
+		groups[i].on = append(groups[i].on, subjectOf(c))
 	}
+	return groups
+}
 
-	var merged []api.Check
-	for _, group := range groups {
-		merged = append(merged, mergeChecks(group))
+// findings groups checks by ID, result and severity, ignoring each member's details.
+func findings(checks []api.Check) []finding {
+	return groupChecks(checks, func(c api.Check) api.Check {
+		return api.Check{ID: c.ID, Result: c.Result, Severity: c.Severity}
+	})
+}
+
+// mergeIdentical merges checks that differ only in member and time into one that lists all their members.
+func mergeIdentical(checks []api.Check) (merged []api.Check) {
+	withoutMember := func(c api.Check) api.Check {
+		c = withMembers(c, "any")
+		c.At = time.Time{}
+		return c
+	}
+	for _, f := range groupChecks(checks, withoutMember) {
+		merged = append(merged, withMembers(f.Check, strings.Join(f.on, " ")))
 	}
 	return merged
 }
 
-// withoutMemberDetails returns c without the fields in which members with the same finding may differ.
-func withoutMemberDetails(c api.Check) api.Check {
-	c.Member = ""
-	c.Fix.Where = ""
-	c.At = time.Time{}
+// withMembers returns c with members wherever it names its own member.
+func withMembers(c api.Check, members string) api.Check {
+	if c.Member == "" {
+		return c
+	}
+	if c.Fix.Where == c.Member {
+		c.Fix.Where = members
+	}
+	c.Member = members
 	return c
-}
-
-// mergeChecks returns the first check of group, with the members of all, and all places at which to apply the fix.
-func mergeChecks(group []api.Check) api.Check {
-	var members, places []string
-	for _, c := range group {
-		members = append(members, c.Member)
-		if c.Fix.Where != "" {
-			places = append(places, c.Fix.Where)
-		}
-	}
-
-	merged := group[0]
-	merged.Member = strings.Join(members, " ")
-	merged.Fix.Where = strings.Join(places, " ")
-	return merged
 }
 
 // Problems returns the checks that failed or were skipped, with the blocking ones first.
@@ -185,17 +189,13 @@ func Problems(checks []api.Check) []api.Check {
 	return append(blocking, rest...)
 }
 
-// needsOtherRelease reports whether a check has failed that this archive can never pass: its release counter is too
-// low, or the release has failed before. The advice is then to use another release, rather than to try again.
-func needsOtherRelease(checks []api.Check) bool {
-	return slices.ContainsFunc(checks, func(c api.Check) bool {
-		return c.Result == api.Fail && (c.ID == api.CheckCounter || c.ID == "failed-before")
-	})
-}
-
-// AgainLine suggests repeating the command in words after a fix, or using another release if this one cannot pass.
+// AgainLine suggests repeating the command in words after a fix. It suggests another release if this one can never pass,
+// because its counter is too low or it has failed before.
 func AgainLine(v term.View, checks []api.Check, words ...string) string {
-	if !needsOtherRelease(checks) {
+	neverPasses := slices.ContainsFunc(checks, func(c api.Check) bool {
+		return c.Result == api.Fail && (c.ID == api.CheckCounter || c.ID == api.CheckFailedBefore)
+	})
+	if !neverPasses {
 		return "Then try again:  " + v.Hint(words...)
 	}
 	if command := words[0]; command == "check" || command == "plan" {

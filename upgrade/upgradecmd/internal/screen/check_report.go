@@ -13,7 +13,7 @@ import (
 )
 
 // CheckText returns the terminal output of the check command. If all is set, it also lists passed checks.
-func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
+func CheckText(v term.View, r api.CheckReport, next Commands, all bool) []string {
 	lines := archiveLines(v, r.Archive)
 	for _, c := range r.Checks {
 		if r.Installed && c.ID == situation.CheckUpgradesEnabled { // says why no upgrade is checked
@@ -52,7 +52,7 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	}
 
 	lines = append(lines, "")
-	return append(lines, checkConclusion(v, r, file)...)
+	return append(lines, checkConclusion(v, r, next)...)
 }
 
 // checkedServerLine describes a standalone server, and counts the results of its checks.
@@ -103,84 +103,59 @@ func passedLines(v term.View, checks []api.Check) (lines []string) {
 	return lines
 }
 
-// checkConclusion says whether the upgrade can start, and suggests the next command. file is the archive argument, or
-// "".
-func checkConclusion(v term.View, r api.CheckReport, file string) []string {
-	if !r.Ready {
-		again := []string{"check"}
-		if file != "" {
-			again = append(again, file)
-		}
-		return append(NotReadyLines(v, r.Checks), AgainLine(v, r.Checks, again...))
+// Commands are the command lines, as words, that a check or a plan suggests.
+type Commands struct {
+	Again []string // repeats it
+	Run   []string // carries out the upgrade; nil if it is about no archive
+}
+
+// conclusion closes a check or a plan. ready says that the upgrade can start, or is "" if checks block it.
+func conclusion(v term.View, ready string, checks []api.Check, next Commands) []string {
+	if ready == "" {
+		return append(NotReadyLines(v, checks), AgainLine(v, checks, next.Again...))
 	}
 
-	if r.Installed {
-		return restartConclusion(v, r)
+	lines := term.Wrap("", "  ", ready+" Nothing was changed.", v.Width)
+	if next.Run == nil {
+		return lines
+	}
+	return append(lines, "Run it:  "+v.Hint(next.Run...))
+}
+
+// checkConclusion says whether the upgrade, or the restart into the installed files, can start.
+func checkConclusion(v term.View, r api.CheckReport, next Commands) []string {
+	if !r.Ready {
+		return conclusion(v, "", r.Checks, next)
 	}
 
 	ready := "Ready."
-	if unchecked := notAsked(r); len(unchecked) > 0 { // these members have not run their own checks yet
-		ready = unchecked.text(r)
+	if len(notAsked(r)) > 0 {
+		ready = readyMembers(r) + "."
 	}
-	lines := term.Wrap("", "  ", ready+" Nothing was changed.", v.Width)
-
-	switch {
-	case file != "":
-		lines = append(lines, "Run it:  "+v.Hint(file))
-	case r.Archive != nil: // no file was given, so the server already has the archive that it checked
-		lines = append(lines, "Run it:  "+v.Hint("start"))
+	if !r.Installed {
+		return conclusion(v, ready, nil, next)
 	}
-	return lines
+	restart := "To start an installed package:  " + v.Hint("restart", "--installed")
+	return slices.Concat(installedFileLines(v, r), conclusion(v, ready, nil, Commands{}), []string{restart})
 }
 
-// restartConclusion closes a report that allows a restart into the installed files. It says what each member would do.
-func restartConclusion(v term.View, r api.CheckReport) (lines []string) {
+// installedFileLines says what each member would do in a restart into the installed files.
+func installedFileLines(v term.View, r api.CheckReport) (lines []string) {
 	files := slices.DeleteFunc(slices.Clone(r.Checks), func(c api.Check) bool {
 		return c.ID != api.CheckInstalledFile
 	})
 	for _, c := range mergeIdentical(files) {
 		text := term.Clean(c.Title)
 		if len(r.Members) > 1 {
-			text = Abridged(strings.Fields(term.Clean(c.Member))) + ": " + text
+			text = Abridged(strings.Fields(c.Member)) + ": " + text
 		}
 		lines = append(lines, term.Wrap("", "  ", text, v.Width)...)
 	}
-
-	ready := "Ready."
-	if later := notAsked(r); len(later) > 0 {
-		when := Verb(later, " checks its file in its turn.", " check their files in their turns.")
-		ready += " " + Abridged(later) + when
-	}
-	lines = append(lines, term.Wrap("", "  ", ready+" Nothing was changed.", v.Width)...)
-	return append(lines, "To start an installed package:  "+v.Hint("restart", "--installed"))
-}
-
-// unasked are members whose machines have not been checked: each runs its own checks when the
-// upgrade is started.
-type unasked []string
-
-// text returns the closing sentences of a successful check: which members of r are ready, and that those in ids will
-// run their checks only when the upgrade starts.
-func (ids unasked) text(r api.CheckReport) string {
-	if len(r.Members) > situation.MaxListed {
-		return fmt.Sprintf("%d are ready. %s%s when the upgrade starts.", len(r.Members)-len(ids), Abridged(ids),
-			Verb(ids, " runs its checks", " run their checks"))
-	}
-	var ready []string
-	for _, m := range r.Members {
-		if id := term.Clean(m.ID); !slices.Contains(ids, id) {
-			ready = append(ready, id)
-		}
-	}
-	text := AndList(ids) + Verb(ids, " runs its checks", " run their checks") + " when the upgrade starts."
-	if len(ready) > 0 {
-		text = AndList(ready) + Verb(ready, " is ready. ", " are ready. ") + text
-	}
-	return text
+	return lines
 }
 
 // notAsked returns the cluster members that have not run their own checks for the report r.
-func notAsked(r api.CheckReport) (ids unasked) {
+func notAsked(r api.CheckReport) (ids []string) {
 	asked := selfChecked(r.Checks)
 	for _, m := range r.Members {
 		if len(r.Members) > 1 && !asked[m.ID] {
@@ -190,77 +165,66 @@ func notAsked(r api.CheckReport) (ids unasked) {
 	return ids
 }
 
-// ReadyText summarizes a report whose checks allow the upgrade, and lists its warnings.
-func ReadyText(r api.CheckReport) (text string, warnings []string) {
-	warnings = problemLabels(r.Checks)
-	checkedAtStart := notAsked(r) // members that have not run their own checks yet
-	if len(r.Members) > situation.MaxListed {
-		return briefReadyText(r, checkedAtStart), warnings
-	}
-
-	var ready []string
-	for _, m := range r.Members {
-		if id := term.Clean(m.ID); !slices.Contains(checkedAtStart, id) {
-			ready = append(ready, id)
+// readyMembers says which members of r are ready, and which run their checks only when the upgrade starts. It counts
+// those of a large cluster.
+func readyMembers(r api.CheckReport) string {
+	later := notAsked(r)
+	ready := humanize.Count(len(r.Members)-len(later), "member", "members")
+	unchecked := fmt.Sprint(len(later))
+	if len(r.Members) <= situation.MaxListed {
+		var ids []string
+		for _, m := range r.Members {
+			if id := term.Clean(m.ID); !slices.Contains(later, id) {
+				ids = append(ids, id)
+			}
 		}
+		ready = strings.Join(ids, " ")
+		unchecked = strings.Join(later, " ")
 	}
 
-	text = strings.Join(ready, " ") + " ready"
-	if len(checkedAtStart) > 0 {
-		text += ", " + strings.Join(checkedAtStart, " ") + " checked at start"
+	if len(later) == 0 {
+		return ready + " ready"
 	}
-	if len(warnings) > 0 {
-		text += ", " + humanize.Count(len(warnings), "warning", "warnings") + " (" + strings.Join(warnings, ", ") + ")"
-	}
-	return text, warnings
+	return ready + " ready, " + unchecked + " checked at start"
 }
 
-// problemLabels returns "MEMBER: CHECK" for each problem among checks, or only "CHECK" if it concerns no member.
-func problemLabels(checks []api.Check) (labels []string) {
-	for _, c := range Problems(checks) {
-		prefix := strings.TrimPrefix(subjectOf(c)+": ", "--: ") // subjectOf returns "--" for no member
-		labels = append(labels, prefix+term.Clean(c.ID))
+// ReadyText summarizes a report whose checks allow the upgrade, and lists its warnings as "MEMBER: CHECK".
+func ReadyText(r api.CheckReport) (text string, warnings []string) {
+	problems := Problems(r.Checks)
+	if len(problems) == 0 {
+		return readyMembers(r), nil
 	}
-	return labels
+
+	for _, c := range problems {
+		warnings = append(warnings, strings.TrimPrefix(term.Clean(c.Member+": "+c.ID), ": "))
+	}
+	listed := strings.Join(warnings, ", ")
+	if len(r.Members) > situation.MaxListed {
+		listed = andMore(findingParts(problems), maxParts, ", ")
+	}
+	return readyMembers(r) + ", " + humanize.Count(len(warnings), "warning", "warnings") + " (" + listed + ")", warnings
 }
 
 // NotReadyLines returns the closing summary for checks that block an upgrade.
 func NotReadyLines(v term.View, checks []api.Check) []string {
-	text := NotReadyText(checks, v.Brief) + " Nothing was changed."
-	if v.Brief {
-		return term.Wrap("", "  ", text, v.Width)
-	}
-	return []string{text}
+	return term.Wrap("", "  ", NotReadyText(checks)+" Nothing was changed.", v.Width)
 }
 
 // NotReadyText returns a sentence with the number of blocking checks, and the members on which they fail.
-func NotReadyText(checks []api.Check, brief bool) string {
-	blocking := 0
+func NotReadyText(checks []api.Check) string {
+	blocking := slices.DeleteFunc(slices.Clone(checks), func(c api.Check) bool { return !blocks(c) })
+	text := "Not ready: " + humanize.Count(len(blocking), "check fails", "checks fail")
+
 	var members []string
-	seen := map[string]bool{}
-	for _, c := range checks {
-		if !blocks(c) {
-			continue
-		}
-		blocking++
-		if c.Member != "" && !seen[c.Member] {
-			seen[c.Member] = true
-			members = append(members, term.Clean(c.Member))
+	for _, f := range groupChecks(blocking, func(c api.Check) api.Check { return api.Check{Member: c.Member} }) {
+		if f.Member != "" {
+			members = append(members, term.Clean(f.Member))
 		}
 	}
-
-	text := fmt.Sprintf("Not ready: %d checks fail", blocking)
-	if blocking == 1 {
-		text = "Not ready: 1 check fails"
-	}
-
-	switch {
-	case len(members) == 0:
+	if len(members) == 0 {
 		return text + "."
-	case brief || len(members) > situation.MaxListed:
-		return text + ", on " + Abridged(members) + "."
 	}
-	return text + ", on " + strings.Join(members, " ") + "."
+	return text + ", on " + Abridged(members) + "."
 }
 
 // CheckPlain returns the output of the check command for scripts, with one line per check.

@@ -15,7 +15,7 @@ func TestServerSaysWhyARestartIsChecked(t *testing.T) {
 	}}
 	v := term.View{Width: 80, Hint: func(words ...string) string { return strings.Join(words, " ") }}
 
-	if lines := CheckText(v, report, "", false); lines[0] != note {
+	if lines := CheckText(v, report, Commands{}, false); lines[0] != note {
 		t.Errorf("the report does not begin with the server's note: %q", lines)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// PlanText returns the output of the plan command. file is the archive argument, or "".
-func PlanText(v term.View, p *api.PlanReport, file string) []string {
+// PlanText returns the output of the plan command.
+func PlanText(v term.View, p *api.PlanReport, next Commands) []string {
 	lines := []string{planHead(p), ""}
 	switch {
 	case isStandalone(p):
@@ -33,29 +33,16 @@ func PlanText(v term.View, p *api.PlanReport, file string) []string {
 	} else {
 		lines = append(lines, ProblemLines(v, p.Problems)...)
 	}
-	lines = append(lines, "")
-	return append(lines, planConclusion(v, p, file)...)
+
+	ready := ""
+	if p.Ready {
+		ready = "Ready."
+	}
+	return slices.Concat(lines, []string{""}, conclusion(v, ready, p.Problems, next))
 }
 
 // isStandalone reports whether p is the plan of a standalone server.
 func isStandalone(p *api.PlanReport) bool { return len(p.Steps) == 0 || len(p.Steps)+len(p.Excluded) == 1 }
-
-// planConclusion says whether the plan can start, and suggests the next command. file is the archive argument, or "".
-func planConclusion(v term.View, p *api.PlanReport, file string) []string {
-	if p.Ready {
-		start := "start"
-		if file != "" {
-			start = file
-		}
-		return []string{"Ready. Nothing was changed.", "Run it:  " + v.Hint(start, "--plan", p.ID)}
-	}
-
-	again := []string{"plan"}
-	if file != "" {
-		again = append(again, file)
-	}
-	return []string{"Not ready. Nothing was changed.", AgainLine(v, p.Problems, again...)}
-}
 
 // planHead returns the heading of a plan: its ID, its versions, and the size and pace of the cluster.
 func planHead(p *api.PlanReport) string {
