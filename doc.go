@@ -90,6 +90,7 @@
 //	machine/datafiles             making and restoring copies of the application's data
 //	machine/crashlog              capturing the output of a failed binary, and how it has exited
 //	machine/liveness              whether a local server still has a process, or will get one
+//	machine/offline               what commands know about a local server that does not respond
 //	machine/barrier               the files that keep older packages from migrated data
 //	machine/oldfile               the file in which an old process describes itself
 //	machine/sysinfo               operating system information on disks, mounts and processes

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -20,6 +19,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/offline"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
@@ -29,8 +31,7 @@ const operatorHeader = "Upgrade-Operator"
 // Command returns the operator's commands. By default they reach the server through the socket in the upgrade
 // directory.
 func (c *Config) Command() *cobra.Command {
-	// The variable wins, because the server may have set Dir from a flag.
-	dir := cmp.Or(os.Getenv(c.dirVariable()), c.dir())
+	configured := c.dir()
 	localEndpoint := "http://" + c.Product
 
 	return upgradecmd.New(upgradecmd.Config{
@@ -49,6 +50,7 @@ func (c *Config) Command() *cobra.Command {
 				return client, nil
 			}
 
+			dir := c.dirOfServer(configured)
 			socket := filepath.Join(dir, socketName)
 			if err := awaitSocket(ctx, socket); err != nil {
 				return client, c.noServer(dir, err)
@@ -57,6 +59,49 @@ func (c *Config) Command() *cobra.Command {
 			return client, nil
 		},
 	})
+}
+
+// dirOfServer returns the upgrade directory in which a command looks for the socket. configured is the one that this
+// process would use as a server.
+func (c *Config) dirOfServer(configured string) string {
+	// The variable wins, because the server may have set Dir from a flag.
+	if dir := os.Getenv(c.dirVariable()); dir != "" {
+		return dir
+	}
+
+	// A directory that exists may belong to another server of this binary, which is only down.
+	_, err := os.Stat(configured)
+	if recorded := recordedDirs(); errors.Is(err, fs.ErrNotExist) && len(recorded) == 1 {
+		return recorded[0]
+	}
+	return configured
+}
+
+// recordedDirs returns the upgrade directories of the servers that have last started from this binary.
+func recordedDirs() []string {
+	self, _ := os.Executable()
+	path, err := putback.Server(self)
+	if err != nil {
+		return nil
+	}
+	return offline.LastStart(path).Dirs
+}
+
+// recordDir lets commands find this server, whose upgrade directory is dir, from any working directory. A package owns
+// the directory of its binary, so a packaged server writes nothing there.
+func (c *Config) recordDir(dir string) {
+	program := c.Started.Program
+	if program.Path == "" || binfile.IsSet(c.Product, binfile.NoUpgrade) {
+		return
+	}
+
+	dirs := []string{dir}
+	for _, other := range offline.LastStart(program.Path).Dirs {
+		if other != dir && serverListens(filepath.Join(other, socketName)) {
+			dirs = append(dirs, other)
+		}
+	}
+	offline.NoteStart(binfile.Program{Path: program.Path, Info: program.Info}, c.Version, dirs)
 }
 
 // useSocket makes client send all requests to the socket at path, in the name of the local user.
@@ -118,15 +163,20 @@ func (c *Config) noServer(dir string, err error) error {
 		Message: "no server was found with " + dir + " as its upgrade directory: " + problem, Remedy: remedy}
 }
 
-// nearbyServerDirs returns upgrade directories in which a server responds. It searches only the usual names, below dir
-// and below the entries of the working directory.
+// nearbyServerDirs returns upgrade directories in which a server responds. It searches the recorded ones, and the usual
+// names below dir and below the entries of the working directory.
 func (c *Config) nearbyServerDirs(dir string) (found []string) {
+	candidates := recordedDirs()
 	for _, parent := range nearbyParentDirs(dir) {
 		for _, name := range []string{"upgrades", c.Product + "-upgrades"} {
-			candidate := filepath.Join(parent, name)
-			if !slices.Contains(found, candidate) && serverListens(filepath.Join(candidate, socketName)) {
-				found = append(found, candidate)
-			}
+			candidates = append(candidates, filepath.Join(parent, name))
+		}
+	}
+
+	for _, candidate := range candidates {
+		isSame := func(other string) bool { return Absolute(other) == Absolute(candidate) }
+		if !slices.ContainsFunc(found, isSame) && serverListens(filepath.Join(candidate, socketName)) {
+			found = append(found, candidate)
 		}
 	}
 	return found

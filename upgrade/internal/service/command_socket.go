@@ -172,6 +172,7 @@ func (c *commandSocket) listen(ctx context.Context) {
 	durable.Disown(c.path())
 	c.file, _ = os.Stat(c.path())
 	c.failure = ""
+	c.config.recordDir(c.dir)
 }
 
 // logFailure logs why the socket could not be bound, unless that is known or the server is shutting down.

@@ -32,6 +32,9 @@ func ProbePath(p Program) string { return statePath(p, "probe") }
 // OutputPath returns the path of the file that locates a new binary's log output; see package crashlog.
 func OutputPath(p Program) string { return statePath(p, "output") }
 
+// StartedPath returns the path of the file that leads commands to the server; see package offline.
+func StartedPath(p Program) string { return statePath(p, "started") }
+
 // StartLockPath returns the path of the lock file with which the put-back command delays starts of the server.
 func StartLockPath(p Program) string { return statePath(p, "upgrade.lock") }
 

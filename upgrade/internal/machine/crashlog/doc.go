@@ -3,6 +3,7 @@
 //	output_marker_file.go      the file that records where the new binary's output starts and ends; start here
 //	sources_linux.go           reading standard output and error, the systemd journal, and the panic
 //	tail_linux.go              reading them from another process, for a command whose server has exited
+//	location_linux.go          likewise, for a command that has not seen that server run
 //	lines.go                   selecting, cleaning and limiting lines
 //	catch_panics_and_exits.go  how an observed process has exited
 //	output_in_check.go         a probe's output in the text of a check

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"os"
+
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 const supported = false
@@ -24,3 +26,12 @@ func catchCrash(string) {}
 
 // linesBetween returns nil, because reading the server's log between two positions is implemented only on Linux.
 func linesBetween(context.Context, mark, mark) []string { return nil }
+
+// A Location is empty, because the output of a server is located only on Linux.
+type Location struct{}
+
+// Here returns the empty Location.
+func Here() Location { return Location{} }
+
+// Read returns nil.
+func (Location) Read(context.Context, binfile.Program) []string { return nil }

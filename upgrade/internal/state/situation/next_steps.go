@@ -63,6 +63,8 @@ func (m *moment) nextSteps() []Step {
 
 	if waitsForOperator(status) {
 		p.add(ReasonOf(m.Waiting.Reason).FixOn(m.Waiting.Member))
+	} else if m.Waiting != nil && ReasonOf(m.Waiting.Reason).Wait == 0 { // a newer member has written the reason
+		p.add(m.Waiting.Do)
 	}
 
 	// A failed restart gets its advice here. If it has left a member down, addForState gives the advice instead.

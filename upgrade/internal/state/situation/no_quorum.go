@@ -7,10 +7,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// CutOff reports whether s is the stale status of a member that lacks a quorum, or cannot reach the record.
+// CutOff reports whether s is the stale status of a member that lacks a quorum, cannot reach the record, or
+// does not respond.
 func CutOff(s *api.Status) bool {
 	isolated := waitsFor(s, reasons.NoQuorum) || waitsFor(s, reasons.RecordUnavailable)
-	return s.Stale && isolated
+	return (s.Stale && isolated) || FromJournal(s)
 }
 
 // whileCutOff returns the situation of a stale status. It draws no conclusions from the run, which may have moved on,
@@ -18,9 +19,12 @@ func CutOff(s *api.Status) bool {
 func (m *moment) whileCutOff() Situation {
 	var cause Finding
 	var next []Step
-	if waitsFor(&m.Status, reasons.NoQuorum) {
+	switch {
+	case FromJournal(&m.Status):
+		cause, next = m.serverDown()
+	case waitsFor(&m.Status, reasons.NoQuorum):
 		cause, next = m.noQuorum()
-	} else {
+	default:
 		cause, next = m.recordUnreachable()
 	}
 
@@ -92,6 +96,9 @@ func (m *moment) lastSeen() Finding {
 	finding := Finding{Topic: TopicStale, Severity: Warning, Headline: "This status may be outdated"}
 	seenBy := "Last seen by " + m.ObservedBy + ": "
 	switch {
+	case FromJournal(&m.Status):
+		finding.Severity = Info
+		finding.Headline = "This status was read from the files next to " + m.ProgramPath
 	case m.RollingRestart != nil && !Working(&m.Status):
 		finding.Detail = seenBy + RestartFinding(&m.Status).Headline
 	case m.Run != nil:
