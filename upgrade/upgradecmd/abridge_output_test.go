@@ -99,8 +99,8 @@ func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 				strings.Join(situation.RollbackWarnings(&s), " ")))
 			if situation.Ended(&s) {
 				fits("result, "+state, screen.EndingText(v, &s), screen.EndingText(plain, &s))
-			} else if lines := screen.WatchLines(v, &s); !situation.Idle(s) {
-				fits("live, "+state, append(lines, "", ""), nil)
+			} else {
+				fits("watch, "+state, watchOf(v, s), nil)
 			}
 		}
 		for _, fails := range []bool{false, true} {
@@ -120,11 +120,16 @@ func TestEveryCommandFits(t *testing.T) {
 	for _, scene := range c.screens(4) {
 		r := run(t, scene.at(0))
 		fitsScreen(t, scene.name+" in a pipe", r.out.String()+r.err.String(), plainColumns)
-		fitsScreen(t, scene.name, run(t, scene.at(80)).screen.Text(), 80)
+		text := run(t, scene.at(80)).screen.Text()
+		if progress, result, isWatch := strings.Cut(text, "\n\n! finished"); isWatch { // each has a screen
+			fitsScreen(t, scene.name+", the result", result, 80)
+			text = progress
+		}
+		fitsScreen(t, scene.name, text, 80)
 	}
 	for _, c := range []crowd{c, {n: situation.MaxListed, waves: "1,100%"}} {
-		if live := c.live(t); !strings.Contains(live, "Ctrl-C") {
-			t.Errorf("%+v: the live view has lost its end:\n%s", c, live)
+		if live := c.live(t); !strings.Contains(live, " done") {
+			t.Errorf("%+v: the live line has lost the progress:\n%s", c, live)
 		}
 	}
 }

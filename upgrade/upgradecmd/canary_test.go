@@ -7,7 +7,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
@@ -144,7 +143,7 @@ func TestGoldenCanaryOfALargeFleet(t *testing.T) {
 	s.Analysis.Held = true
 	v := term.View{Width: 80, Height: 24, Brief: true, Now: begun, Loc: time.UTC,
 		Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
-	status, live := screen.StatusText(v, &s, situation.Of(&s, begun)), screen.WatchLines(v, &s)
+	status, live := statusOf(v, s), watchOf(v, s)
 	if len(status) > 23 || len(live) > 22 {
 		t.Errorf("the status has %d lines, and the live view %d", len(status), len(live))
 	}

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -69,6 +70,7 @@ func (s *session) connect(ctx context.Context) (client, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.connected.Store(new(time.Now()))
 	return sizedClient{c, s}, nil
 }
 

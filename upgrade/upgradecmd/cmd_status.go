@@ -17,7 +17,8 @@ import (
 
 func (t *tree) status() *cobra.Command {
 	cmd := leaf("status", "Show upgrade progress and member versions",
-		`Show the progress of the upgrade, each member's version, and the next steps.
+		`Show which version runs, whether it serves, and what to do. If the server on
+this machine does not respond, its journal gives the answer.
 The exit code is 0 unless the severity is critical, which gives a code below,
 or the status is stale, which gives 7. It is stale without a quorum or a fleet's
 database. With --watch, wait until the run ends, and report its outcome.
@@ -44,7 +45,7 @@ and end the report of a rollback, run "unstage".`)
 	cmd.Flags().Bool("fresh", false, "exit 7 if the status is stale")
 	_ = cmd.Flags().MarkHidden("fresh") // a stale status fails anyway, but scripts still pass the flag
 	cmd.Flags().String("member", "", "show this member only")
-	addAll(cmd)
+	cmd.Flags().Bool("all", false, "show the details of the run, and every member")
 	_ = cmd.RegisterFlagCompletionFunc("member", t.completeMembers(func(api.StatusMember) bool { return true }))
 
 	once := t.verb(jsonDocument, runStatus)
@@ -59,8 +60,12 @@ and end the report of a rollback, run "unstage".`)
 }
 
 func runStatus(ctx context.Context, s *session, args []string) error {
-	status, _, err := s.readStatus(ctx, args)
-	if err != nil {
+	status, err := s.readStatusOnce(ctx, args)
+	down, isDown := errors.AsType[*serverDownError](err)
+	if isDown {
+		status = down.status
+		status.Situation = new(situation.In(&status))
+	} else if err != nil {
 		return err
 	}
 
@@ -68,23 +73,45 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 	if !s.out.TTY {
 		view.Plain = true
 	}
+	render := func() []string { return screen.StatusText(view, &status, *status.Situation, flagBool(s.cmd, "all")) }
 
-	// Judge the whole status before --member removes the other members from it.
-	member := flagText(s.cmd, "member")
-	summary := situation.OfMember(&status, status.ObservedAt, member)
-	if member != "" {
+	// The exit code and the JSON error are those for any server that does not answer.
+	if isDown {
+		s.setFinalStatus(status)
+		s.printText(func(term.View) []string { return render() })
+		return &ExitError{Code: CodeUnknown, Err: down}
+	}
+
+	if member := flagText(s.cmd, "member"); member != "" {
 		if err := keepOnlyMember(&status, member); err != nil {
 			return err
 		}
 	}
 
-	document := situation.Document{Status: status, Situation: summary}
-	s.document(document, func() []string { return screen.StatusText(view, &status, summary) })
-
+	summary := situation.In(&status)
+	status.Situation = &summary
+	s.document(status, render)
 	if code := s.codeOfStatus(&status, summary); code != CodeOK {
 		return &ExitError{Code: code}
 	}
 	return nil
+}
+
+// readStatusOnce returns the server's status. If the journal on this machine explains why there is none, the error is a
+// *serverDownError.
+func (s *session) readStatusOnce(ctx context.Context, args []string) (api.Status, error) {
+	limited := ctx
+	if s.out.TTY {
+		var stop func()
+		limited, stop = s.impatiently(ctx)
+		defer stop()
+	}
+
+	status, _, err := s.readStatus(limited, args)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return status, context.Cause(limited)
+	}
+	return status, s.explainSilence(ctx, err)
 }
 
 // codeOfStatus returns the exit code of the status command without --watch.
@@ -132,9 +159,10 @@ func hidesBadRelease(code int, status *api.Status) bool {
 	return isRoutine(code) && (withdrawn || status.RolledBack != "")
 }
 
-// keepOnlyMember removes all members except id from status, with their lines in the event log. It returns a usage error
-// if status lists only other members.
+// keepOnlyMember removes all members except id from status, with their findings and their lines in the event log. It
+// returns a usage error if status lists only other members.
 func keepOnlyMember(status *api.Status, id string) error {
+	status.Situation = new(situation.OfMember(status, status.ObservedAt, id))
 	listsMembers := len(status.Members) > 0
 	status.Members = slices.DeleteFunc(status.Members, func(m api.StatusMember) bool { return m.ID != id })
 	if listsMembers && len(status.Members) == 0 {
@@ -186,8 +214,8 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	s.setFinalStatus(status)
-	summary := situation.Of(&status, status.ObservedAt)
-	s.printText(func(v term.View) []string { return screen.StatusText(v, &status, summary) })
+	summary := situation.In(&status)
+	s.printText(func(v term.View) []string { return screen.StatusText(v, &status, summary, flagBool(s.cmd, "all")) })
 
 	if code := s.codeOfEndedWatch(&status, summary); code != CodeOK {
 		return &ExitError{Code: code, Err: errors.New("the upgrade ended " + ExitName(code))}

@@ -108,7 +108,7 @@ func (s *session) reportPresentState(now api.Status) error {
 	s.reporter.Doing("")
 	s.setFinalStatus(now)
 	s.printText(func(v term.View) []string { return screen.EndingText(v, &now) })
-	if sit := situation.Of(&now, now.ObservedAt); sit.Severity == situation.Critical {
+	if sit := situation.In(&now); sit.Severity == situation.Critical {
 		return &ExitError{Code: codeOfState(sit.State), Err: unhealthy(sit.Headline)}
 	}
 	return alarmError(&now)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/download"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/release"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -26,7 +27,7 @@ type Config struct {
 
 	// Program is the name that operators type to run your binary. Every suggested command line starts with it. If
 	// empty, it is the name of the root command, or the base name of os.Args[0] if the upgrade command is itself the
-	// root.
+	// root. A terminal gets the path by which that binary was run.
 	Program string
 
 	// Product is the product name that release archives must have. The pack command writes it by default. If empty,
@@ -136,16 +137,17 @@ type tree struct {
 
 // path returns the upgrade command as the operator types it, such as "provd upgrade".
 func (t *tree) path() string {
-	path := t.root.CommandPath()
-	if !t.root.HasParent() {
-		return cmp.Or(t.Program, filepath.Base(os.Args[0]))
+	program, subcommands, isMounted := strings.Cut(t.root.CommandPath(), " ")
+	if !isMounted {
+		program = filepath.Base(os.Args[0])
 	}
-	if t.Program != "" {
-		if _, rest, ok := strings.Cut(path, " "); ok {
-			return t.Program + " " + rest
-		}
+
+	// A person pastes the suggestions, and the binary may not be in PATH.
+	isThisBinary := program == filepath.Base(os.Args[0]) || program == filepath.Base(binfile.Original(os.Args[0]))
+	if isThisBinary && t.Stream(t.root.OutOrStdout(), true).TTY {
+		program = term.Clean(shellquote.Join(os.Args[0]))
 	}
-	return path
+	return strings.TrimSpace(cmp.Or(t.Program, program) + " " + subcommands)
 }
 
 // typed returns the subcommand cmd as the operator types it, such as "provd upgrade status".

@@ -18,6 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 func TestCodeOf(t *testing.T) {
@@ -138,7 +139,7 @@ func TestMounting(t *testing.T) {
 	system := &cobra.Command{Use: "system"}
 	root.AddCommand(system)
 	system.AddCommand(group)
-	tree := &tree{Config: Config{Program: "drpd"}, root: group}
+	tree := &tree{Config: Config{Program: "drpd"}, Machine: term.ThisMachine(), root: group}
 	if got := tree.path(); got != "drpd system self-update" {
 		t.Errorf("mounted: %q", got)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/secret"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
 // jsonResult is the last JSON line of a command that watches, and the only output of any other command that fails.
@@ -85,8 +86,8 @@ func (s *session) toJSONError(ctx context.Context, err error) *jsonError {
 	)
 	switch {
 	case errors.As(err, &down):
-		out.Next = down.next
-		out.Output = down.output
+		out.Next = screen.FirstStep(s.errView(0), &down.status)
+		out.Output = down.status.Members[0].Output
 	case errors.As(err, &advice):
 		out.Next = advice.next
 		out.Remedy = cmp.Or(refusal.Remedy, advice.next)

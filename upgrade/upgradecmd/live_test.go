@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
 // moments runs a command on a terminal and notes what the screen shows at some
@@ -50,18 +51,11 @@ func TestMoments(t *testing.T) {
 		moments(t, "moments-cluster-80", setup{script: "cluster", width: 80, args: all},
 			100*time.Millisecond, 3*s, 7*s, 9*s, 18*s, 50*s)
 	})
-	t.Run("cluster wide", func(t *testing.T) {
-		moments(t, "moments-cluster-120", setup{script: "cluster", width: 120, args: all}, 18*s, 50*s)
-	})
 	t.Run("standalone", func(t *testing.T) {
 		moments(t, "moments-alone", setup{script: "alone", single: true, width: 80, args: all}, 3*s, 9*s, 12*s)
 	})
 	t.Run("waiting", func(t *testing.T) {
 		moments(t, "moments-waiting-80", setup{script: "waiting", width: 80, args: watch}, s, 2*s)
-		moments(t, "moments-waiting-120", setup{script: "waiting", width: 120, args: watch}, s)
-	})
-	t.Run("few rows", func(t *testing.T) {
-		moments(t, "moments-few-rows", setup{script: "waiting", width: 80, height: 12, args: watch}, s)
 	})
 	t.Run("unplanned", func(t *testing.T) {
 		lost := func(s *script) {
@@ -113,13 +107,10 @@ func TestUnplanned(t *testing.T) {
 		}
 		r := run(t, s)
 		text := r.text()
-		for _, want := range []string{"through m3 after ", ", 2 missed lines follow", " one\n", " two\n", "finished: provd 4.12.0"} {
+		for _, want := range []string{"connection lost", "through m3 after ", ", 2 missed lines follow", " one\n", " two\n", "finished: provd 4.12.0"} {
 			if strings.Count(text, want) != 1 {
 				t.Errorf("plain %v: %q is not there once:\n%s", plain, want, text)
 			}
-		}
-		if strings.Contains(text, "Connection lost") {
-			t.Errorf("plain %v: what was redrawn stayed:\n%s", plain, text)
 		}
 		if r.code != CodeOK {
 			t.Errorf("exit code %d", r.code)
@@ -264,13 +255,13 @@ func TestResize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, setup{script: "cluster-working", width: 120, args: []string{"upgrade", "status", "--watch"}})
 		time.Sleep(time.Second)
-		for _, w := range []int{60, 132, 80} {
+		for _, w := range []int{40, 132, 80} {
 			synctest.Wait()
 			r.screen.Resize(w, 24)
-			r.resized <- syscall.Signal(28)
+			time.Sleep(screen.RedrawEvery)
 			synctest.Wait()
 			text := r.screen.Text()
-			for _, want := range []string{"12:01:22  m2  done", "1 of 3 done", "MEMBER", "rejoining", "Ctrl-C leaves"} {
+			for _, want := range []string{"12:01:22  m2  done", "1 of 3 done", "m3 rejoining"} {
 				if strings.Count(text, want) != 1 {
 					t.Errorf("%d columns: %q is not there once:\n%s", w, want, text)
 				}
@@ -278,8 +269,8 @@ func TestResize(t *testing.T) {
 		}
 		r.signals <- os.Interrupt
 		r.wait(t)
-		if text := r.screen.Text(); strings.Contains(text, "MEMBER") {
-			t.Errorf("the region stayed:\n%s", text)
+		if text := r.screen.Text(); strings.Contains(text, "1 of 3 done") {
+			t.Errorf("the live line stayed:\n%s", text)
 		}
 	})
 }
@@ -292,7 +283,7 @@ func TestRedrawRate(t *testing.T) {
 		time.Sleep(time.Second)
 		before := r.screen.Count("\x1b[J")
 		time.Sleep(2 * time.Second)
-		if n := r.screen.Count("\x1b[J") - before; n > 21 || n < 10 {
+		if n := r.screen.Count("\x1b[J") - before; n > 21 || n < 2 {
 			t.Errorf("%d frames in two seconds", n)
 		}
 		r.wait(t)

@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// offline keeps a command from contacting any server.
-func offline(c *Config) {
+// withoutServer keeps a command from contacting any server.
+func withoutServer(c *Config) {
 	c.Connect = func(context.Context, Target) (httpapi.ClientConfig, error) {
 		return httpapi.ClientConfig{}, errors.New("this test has no server")
 	}
@@ -29,7 +29,7 @@ func wantHidden(t *testing.T, secret string, env map[string]string, args ...stri
 	secret = strings.Join(strings.Fields(secret), "")
 
 	for _, format := range []string{"text", "json"} {
-		r := run(t, setup{env: env, config: offline, args: slices.Concat([]string{"upgrade", "-o", format}, args)})
+		r := run(t, setup{env: env, config: withoutServer, args: slices.Concat([]string{"upgrade", "-o", format}, args)})
 		output := strings.Join(strings.Fields(r.out.String()+r.err.String()), "")
 		shown := slices.ContainsFunc(slices.Collect(slices.Chunk([]byte(secret), pieceSize)), func(piece []byte) bool {
 			return len(piece) == pieceSize && strings.Contains(output, string(piece))

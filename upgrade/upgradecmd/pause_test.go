@@ -113,9 +113,10 @@ func TestNothingReplaced(t *testing.T) {
 			for _, m := range s.Begin.Members {
 				m["state"], m["version"] = "skipped", "4.12.0"
 			}
-			s.Begin.Status["status"], s.Begin.Run["started_at"], s.Begin.Run["finished_at"] = "finished", "@0s", "@0s"
+			s.Begin.Status["status"], s.Begin.Run["started_at"], s.Begin.Run["finished_at"] = "working", "@0s", "@0s"
+			s.AtOnce = []change{{After: "1s", Status: map[string]any{"status": "finished"}}}
 		}
-		r := run(t, setup{script: c.script, width: 160, change: skipped, args: []string{"upgrade", "status"}})
+		r := run(t, setup{script: c.script, width: 160, change: skipped, args: []string{"upgrade", "status", "--watch"}})
 		if text := r.text(); !strings.Contains(text, c.want) {
 			t.Errorf("%s: %q is missing:\n%s", c.script, c.want, text)
 		}

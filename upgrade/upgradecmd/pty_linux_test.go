@@ -77,7 +77,7 @@ func TestTerminal(t *testing.T) {
 	reading.Go(func() { _, _ = io.Copy(shown, &terminalOutput{master}) })
 
 	working := loadScript(t, "cluster-working")
-	// Times in the future keep the region constant. Otherwise a frame for the old width could arrive after a resize,
+	// Times in the future keep the live line constant. Otherwise a frame for the old width could arrive after a resize,
 	// and the turn of m3 would count as overdue within seconds.
 	working.Begin.Run["started_at"], working.Begin.Members["m3"]["since"] = "@30m", "@30m"
 	for _, m := range working.Begin.Members {
@@ -103,23 +103,19 @@ func TestTerminal(t *testing.T) {
 	code := make(chan int, 1)
 	go func() { code <- Execute(context.Background(), root) }()
 
-	shown.until(t, "start", has("m2  done", "MEMBER", "rejoining", "Ctrl-C leaves"))
+	shown.until(t, "start", has("m2  done", "1 of 3 done", "rejoining"))
 
-	for _, w := range []uint16{50, 100, 80} {
+	for _, w := range []uint16{30, 100, 80} {
 		shown.Resize(int(w), 24)
 		termtest.SetSize(t, master, w, 24)
-		if err := syscall.Kill(os.Getpid(), syscall.SIGWINCH); err != nil {
-			t.Fatal(err)
-		}
-		// The header is drawn anew, whole where it fits.
+		// The live line is drawn anew, whole where it fits.
 		shown.until(t, "resize", func(text string) bool {
-			return strings.Count(text, "MEMBER") == 1 && strings.Count(text, "Ctrl-C leaves") == 1 &&
-				strings.Contains(text, "goes last") == (w > 60)
+			return strings.Count(text, "1 of 3 done") == 1 && strings.Contains(text, "...") == (w < 60)
 		})
 	}
 
 	server.Close()
-	shown.until(t, "connection lost", has("Connection lost at ", "Give up: Ctrl-C"))
+	shown.until(t, "connection lost", has("connection lost", "without a response"))
 	fake.apply(change{Lines: []map[string]any{{"type": "member.note", "member": "m3", "text": "while you were away"}}})
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
@@ -127,7 +123,7 @@ func TestTerminal(t *testing.T) {
 	}
 	server = serve(fake, listener)
 	defer server.Close()
-	shown.until(t, "connection back", has("again through ", "1 missed line follows", "while you were away", "MEMBER"))
+	shown.until(t, "connection back", has("again through ", "1 missed line follows", "while you were away", "1 of 3 done"))
 	fake.apply(change{Status: map[string]any{"status": "finished"}, Members: upgradedAll(),
 		Run: map[string]any{"finished_at": "@0s", "result": "finished"}})
 
@@ -141,7 +137,7 @@ func TestTerminal(t *testing.T) {
 			t.Errorf("%q is not there once:\n%s", once, text)
 		}
 	}
-	for _, never := range []string{"MEMBER", "Connection lost", "Ctrl-C leaves"} {
+	for _, never := range []string{"1 of 3 done", "without a response"} {
 		if strings.Contains(text, never) {
 			t.Errorf("%q stayed:\n%s", never, text)
 		}

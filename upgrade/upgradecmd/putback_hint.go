@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -54,34 +53,11 @@ func (s *session) beginRollback(ctx context.Context, args []string, usage string
 func (s *session) putBackAdvice(ctx context.Context) string {
 	advice := "a rollback needs a server that responds; if it crashes or hangs, roll back on its machine:  " +
 		s.tree.putBackLine("")
-	if line := s.localPutBack(ctx); line != "" {
+	if path := s.findBinary(); path != "" && mayHavePreviousBinary(ctx, path) {
 		advice = "a rollback needs a server that responds, and reached none on this machine; " +
-			"if it crashes or hangs, roll back without it:  " + line
+			"if it crashes or hangs, roll back without it:  " + s.putBackOf(path)
 	}
 	return advice
-}
-
-// localPutBack returns the command line to suggest for a local rollback of an unresponsive server on this machine, or
-// "" if it finds none with a previous binary. The line starts with this executable's path, because the server's binary
-// may not start.
-func (s *session) localPutBack(ctx context.Context) string {
-	self, err := os.Executable()
-	if err != nil {
-		return ""
-	}
-	inPath, _ := exec.LookPath(s.Product)
-
-	// Try this executable, and then a binary named after the product, in the current directory and in PATH.
-	for _, candidate := range []string{self, s.Product, inPath} {
-		path, err := putback.Server(candidate)
-		if err != nil || candidate == "" { // the candidate is "" if PATH has no such binary
-			continue
-		}
-		if mayHavePreviousBinary(ctx, path) {
-			return s.putBackOf(path)
-		}
-	}
-	return ""
 }
 
 // mayHavePreviousBinary reports whether a local rollback of the binary at path can be planned, which changes nothing.

@@ -98,7 +98,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 	// nil: the lost member was the leader, which records waits.
 	for _, waiting := range []*tracking.Waiting{s.Waiting, nil} {
 		s.Waiting = waiting
-		for i, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, &s)} {
+		for i, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), watchOf(v, s)} {
 			text := strings.Join(lines, "\n")
 			first := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "provd upgrade") })
 			if first < 0 || !slices.Equal(strings.Fields(lines[first]), strings.Fields([]string{want, plain, want}[i])) || strings.Count(text, "put-back") != 1 {
@@ -112,7 +112,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 		}
 	}
 	s.Members[1].Healthy = true
-	for _, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, &s)} {
+	for _, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), watchOf(v, s)} {
 		if text := strings.Join(lines, "\n"); strings.Contains(text, "put-back") {
 			t.Errorf("for one that answers:\n%s", text)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
 // Every error has a reason, kind and remedy in JSON, even if it does not come from a server. No reason has two exit
@@ -43,7 +44,7 @@ func TestEveryErrorHasReasonKindAndRemedy(t *testing.T) {
 		{t.Context(), missing, "File", CodeError},
 		{t.Context(), errors.New("it broke"), httpapi.TypeInternal, CodeError},
 	} {
-		s := &session{tree: &tree{}, cmd: New(Config{Program: "provd"})}
+		s := &session{tree: &tree{Machine: term.ThisMachine()}, cmd: New(Config{Program: "provd"})}
 		s.tree.root = s.cmd
 		no, code := s.toRefusal(c.ctx, c.err), codeOf(c.ctx, c.err)
 		if no.Reason != c.reason || code != c.code || no.Kind == "" || no.Message == "" || no.Remedy == "" {

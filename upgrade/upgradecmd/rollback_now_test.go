@@ -95,7 +95,7 @@ func TestRollbackNow(t *testing.T) {
 		{"while a member hangs", "", backNowHung, "rollback --now --yes", CodeOK,
 			[]string{one, m3Hangs, "Cancelling waits", "provd upgrade put-back # on m3"}, 1},
 		{"somebody else was quicker", "", stillCancelling, "rollback --now", CodeOK, []string{one}, 1},
-		{"status", "", stillCancelling, "status", CodeOK, []string{one}, 0},
+		{"status", "", stillCancelling, "status", CodeOK, []string{"Cancelling the upgrade, then rolling back to 4.11.2"}, 0},
 		{"watched by another operator", "", rollbackPending, "status --watch", CodeCancelled, []string{"cancelling by joe; no further member is upgraded, then all roll back to 4.11.2", "rolled back: provd 4.11.2 on m1 m2 m3"}, 0},
 		{"before any member was upgraded", "", untouched, "rollback --now --watch --yes", CodeOK, []string{"cancelled before anything was upgraded. provd 4.11.2 on m1 m2 m3. -- exit"}, 1},
 		{"put back at the machine", "", backBefore, "rollback --now --watch --yes", CodeOK,

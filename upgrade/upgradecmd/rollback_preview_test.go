@@ -85,7 +85,7 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		{"replaced, left out", "rollback --forget m3", m3Replaced, true, CodeOK,
 			"m3 cannot roll back to 4.11.2, and stays on 4.12.0.", "forget=m3&to=4.11.2"},
 		{"replaced, the result", "status --watch", leftOut, true, CodeOK,
-			"Next: provd upgrade FILE # install the release that should run everywhere -- exit", ""},
+			"Next: provd upgrade FILE # install the release that should run everywhere MEMBER", ""},
 		{"replaced, the finding", "status --watch", leftOut, true, CodeOK, "m3 runs 4.12.1, but should run 4.12.0.", ""},
 
 		{"repeated", "rollback --yes", hotfixRolledBack, false, CodeOK, "To roll back to 4.11.2: provd upgrade rollback --to 4.11.2", "?"},

@@ -53,7 +53,6 @@ type running struct {
 	out     lockedBuffer
 	err     lockedBuffer
 	signals chan os.Signal
-	resized chan os.Signal
 	result  chan error
 	code    int
 }
@@ -84,7 +83,7 @@ func start(t *testing.T, s setup) *running {
 	if d := time.Until(begun); d > 0 {
 		time.Sleep(d)
 	}
-	r := &running{setup: s, signals: make(chan os.Signal, 2), resized: make(chan os.Signal, 1), result: make(chan error, 1)}
+	r := &running{setup: s, signals: make(chan os.Signal, 2), result: make(chan error, 1)}
 	if r.height == 0 {
 		r.height = 24
 	}
@@ -137,7 +136,6 @@ func (r *running) root(t *testing.T) *cobra.Command {
 			return 80, 24, typed
 		},
 		Signals: func() (<-chan os.Signal, func()) { return r.signals, func() {} },
-		Resized: func() (<-chan os.Signal, func()) { return r.resized, func() {} },
 		Loc:     time.UTC,
 	}
 	c := Config{Product: "provd", machine: m, Endpoints: []string{"https://10.0.0.11:8092", "https://10.0.0.12:8092", "https://10.0.0.13:8092"}}

@@ -50,7 +50,7 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before *api.St
 	stillBlocked := err == nil && situation.Migration(&now) != ""
 	s.printText(func(v term.View) []string {
 		if stillBlocked {
-			summary := situation.Of(&now, now.ObservedAt)
+			summary := situation.In(&now)
 			return append(screen.FindingLines(v, summary), screen.StepLines(v, &now, summary.Next)...)
 		}
 		return []string{"See which members still run it:  " + v.Hint("status")}

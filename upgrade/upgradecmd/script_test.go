@@ -241,6 +241,7 @@ func (f *fakeServer) status(host string) (upgrade.Status, chan struct{}) {
 		f.t.Errorf("script: %v in %s", err, data)
 	}
 	completeStatus(&s)
+	s.Situation = new(situation.In(&s))
 	for i := range s.Members {
 		if s.Members[i].ID != f.script.OldMember {
 			s.Members[i].LibraryVersion = features.OldestLibrary

@@ -29,13 +29,14 @@ type session struct {
 	cmd        *cobra.Command
 	runOptions rollout.Options // run options from the command line
 	out, err   term.Stream
-	reporter   screen.Reporter
+	reporter   *screen.Reporter
 	watches    bool // writes JSON lines rather than one document
 	answers    *bufio.Reader
 	warned     []string     // flags already reported as having no effect
 	size       atomic.Int64 // number of members in the last response
 
-	liveness *livenessCheck // nil unless the command watches
+	liveness  *livenessCheck            // nil unless the command watches
+	connected atomic.Pointer[time.Time] // when the client was ready for requests
 
 	mu             sync.Mutex
 	failed         error // the first error from writing to stdout
@@ -79,7 +80,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 			return s.finish(ctx, err)
 		}
 
-		s.reporter = s.newReporter()
+		s.reporter = s.newReporter(s.progressFormat())
 		return s.runInterruptibly(ctx, b, args)
 	}
 }
@@ -87,37 +88,43 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 // newSession returns a session for one execution of cmd. It shows no progress until it gets another reporter.
 func (t *tree) newSession(cmd *cobra.Command, opts options, watches bool) *session {
 	s := &session{
-		tree:     t,
-		options:  opts,
-		cmd:      cmd,
-		watches:  watches,
-		out:      t.Stream(cmd.OutOrStdout(), opts.noColour),
-		err:      t.Stream(cmd.ErrOrStderr(), opts.noColour),
-		reporter: screen.Silent{},
+		tree:    t,
+		options: opts,
+		cmd:     cmd,
+		watches: watches,
+		out:     t.Stream(cmd.OutOrStdout(), opts.noColour),
+		err:     t.Stream(cmd.ErrOrStderr(), opts.noColour),
 	}
 	s.out.Style.Plain = opts.mode == modePlain
 	s.err.Style.Plain = opts.mode == modePlain
+	s.reporter = s.newReporter(screen.Silent)
 	return s
 }
 
-// newReporter returns the progress reporter that --output and --progress select.
-func (s *session) newReporter() screen.Reporter {
-	out := screen.Output{Print: s.print, Err: s.err, OutView: s.outView, ErrView: s.errView, Resized: s.Resized}
+// newReporter returns a reporter that writes to the session's streams.
+func (s *session) newReporter(format screen.Format) *screen.Reporter {
+	return screen.NewReporter(screen.Output{
+		Format: format, Print: s.print, Emit: s.emit, Err: s.err, OutView: s.outView, ErrView: s.errView,
+	})
+}
+
+// progressFormat returns the format that --output and --progress select.
+func (s *session) progressFormat() screen.Format {
 	switch {
 	case s.json && s.watches:
-		return &screen.JSONReporter{Emit: s.emit}
+		return screen.JSON
 	case s.mode == modeTTY:
-		return screen.NewTTYReporter(out)
+		return screen.Live
 	case s.mode == modePlain:
-		return screen.NewPlainReporter(out)
+		return screen.Lines
 	}
-	return screen.Silent{}
+	return screen.Silent
 }
 
 // runBody runs b. If the command watches, it ends b early when its local server is down for good.
 func (s *session) runBody(ctx context.Context, b body, args []string) error {
 	if !s.watches {
-		return b(ctx, s, args)
+		return s.explainSilence(ctx, b(ctx, s, args))
 	}
 
 	check, checked := newLivenessCheck(ctx, s)
@@ -127,9 +134,9 @@ func (s *session) runBody(ctx context.Context, b body, args []string) error {
 	isDown := check.stop()
 	hasResult := err == nil || errors.As(err, new(*ExitError))
 	if isDown && !hasResult {
-		return s.serverDown(ctx, &check.status, check.output)
+		return s.serverGone(ctx, &check.status, check.output)
 	}
-	return err
+	return s.explainSilence(ctx, err)
 }
 
 // releaseVerb returns a cobra RunE function that runs the release command b in a new session.

@@ -72,7 +72,7 @@ func TestColumns(t *testing.T) {
 			t.Errorf("%d columns: %s", len(line), line)
 		}
 	}
-	if !strings.Contains(r.screen.Text(), "of 18911\n") {
+	if !strings.Contains(r.screen.Text(), "members are\n") {
 		t.Errorf("not broken at 60 columns:\n%s", r.screen.Text())
 	}
 }

@@ -30,7 +30,7 @@ func TestDataOnScreens(t *testing.T) {
 		texts    []string
 	}{
 		{"status", withData, true, CodeOK,
-			[]string{"m2: the data were changed by", "provd upgrade put-back --restore-data # on m2: restore the copy", aside}},
+			[]string{"is unchecked: the data were changed by", "provd upgrade put-back --restore-data # on m2: restore the copy", aside}},
 		{"status", withData, false, CodeOK, []string{"data member=m2 outcome=unchecked", "aside member=m2", "next provd upgrade put-back"}},
 		{"commit", withData, true, CodeOK, []string{"It removes " + aside + ". It removes the copy of the data for 4.11.2 on m1"}},
 		{"commit --yes", withData, false, CodeOK, []string{"removes " + aside}},

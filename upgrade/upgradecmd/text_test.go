@@ -1,7 +1,9 @@
 package upgradecmd
 
 import (
+	"io"
 	"testing"
+	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -27,7 +29,18 @@ func TestRemedyText(t *testing.T) {
 }
 
 func statusOf(v term.View, s api.Status) []string {
-	return screen.StatusText(v, &s, situation.Of(&s, v.Now))
+	return screen.StatusText(v, &s, situation.Of(&s, v.Now), false)
+}
+
+// watchOf returns the permanent lines that a watch prints for s.
+func watchOf(v term.View, s api.Status) (lines []string) {
+	s.ObservedAt = v.Now
+	view := func(time.Duration) term.View { return v }
+	reporter := screen.NewReporter(screen.Output{Format: screen.Live, Err: io.Discard, OutView: view, ErrView: view,
+		Print: func(more ...string) { lines = append(lines, more...) }})
+	reporter.Status(s, v.Now)
+	reporter.Close()
+	return lines
 }
 
 func plainView(v term.View) term.View {

@@ -171,7 +171,7 @@ func (s *session) warnNoPause(before *api.Status) {
 
 // warnNoFile warns that the upgrade command's flags have no effect without a FILE, since it then only prints its help.
 func (t *tree) warnNoFile(cmd *cobra.Command) {
-	s := &session{tree: t, cmd: cmd, reporter: screen.Silent{}, err: t.Stream(cmd.ErrOrStderr(), true)}
+	s := t.newSession(cmd, options{noColour: true}, jsonDocument)
 	var names []string
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	s.warnUnused("no FILE is given", names...)

@@ -245,7 +245,12 @@ func TestMembersListedAsDone(t *testing.T) {
 		{"elsewhere, the steps", astray, "Next:  provd upgrade FILE      # install the release that should run everywhere\n" +
 			"       provd upgrade rollback  #"},
 	} {
-		r := run(t, setup{script: "cluster-finished", width: 200, change: c.change, args: []string{"upgrade", "status"}})
+		finishes := func(s *script) {
+			c.change(s)
+			s.Begin.Status["status"] = "working"
+			s.AtOnce = []change{{After: "1s", Status: map[string]any{"status": "finished"}}}
+		}
+		r := run(t, setup{script: "cluster-finished", width: 200, change: finishes, args: []string{"upgrade", "status", "--watch"}})
 		if text := r.text(); !strings.Contains(text, c.want) {
 			t.Errorf("%s: %q is missing:\n%s", c.name, c.want, text)
 		}

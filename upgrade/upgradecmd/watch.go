@@ -274,7 +274,6 @@ func (w *watch) showRetry(event httpapi.Event) {
 		return
 	}
 	w.outage.Tries = event.Attempt
-	w.outage.Next = event.Next
 	w.outage.Err = event.Err
 	w.outage.NoDatabase = w.outage.NoDatabase || w.lacksDatabase(event.Err)
 	w.s.reporter.Lost(*w.outage)
@@ -351,6 +350,8 @@ func (w *watch) targets() string {
 func (w *watch) unknown(err error) error {
 	v := w.s.errView(0)
 	last := &w.last
+	then := v
+	then.Now = last.ObservedAt
 
 	who := "no member"
 	if situation.Single(last) {
@@ -361,28 +362,11 @@ func (w *watch) unknown(err error) error {
 
 	return &unknownError{err: err, lines: []string{
 		who + " reachable for " + waited + " (limit: the " + memberLimit + " that a member may take, plus 1m).",
-		"  last seen   " + v.Clock(w.outage.Since) + ", " + progressText(last),
+		"  last seen   " + v.Clock(w.outage.Since) + ", " + screen.ProgressSummary(then, last),
 		"  this means  the state is unknown; it is not known to have failed",
 		"  look        " + v.Hint("status"),
 		"  if it hangs " + screen.PutBackOn(v, last, screen.SilentID(last)),
 	}}
-}
-
-// progressText describes on one line how far the run in s has come.
-func progressText(s *api.Status) string {
-	text := term.Clean(s.Status)
-	for _, m := range s.Members {
-		if situation.InFlight(m.State) && !situation.Large(s) {
-			text += ", " + term.Clean(m.ID) + " " + screen.TurnWord(m.State)
-		}
-	}
-
-	if !situation.Single(s) {
-		// A skipped member counts as done, unless it is a tolerated failure.
-		skipped := max(0, s.Progress.Skipped-len(situation.Tolerated(s)))
-		text += fmt.Sprintf(", %d of %d done", s.Progress.Done+skipped, s.Progress.Total)
-	}
-	return text
 }
 
 // stalled returns the error for a rollback that cannot finish, because the observed member's upgrade engine has

@@ -81,7 +81,7 @@ func (w *watch) heldError(s api.Status) error {
 
 // heldLines describes the alarm that holds the rollback in s, and lists the commands that the operator can run.
 func heldLines(v term.View, s *api.Status) []string {
-	summary := situation.Of(s, s.ObservedAt)
+	summary := situation.In(s)
 
 	var lines []string
 	for _, finding := range summary.Findings {

@@ -31,9 +31,9 @@ func TestAdviceAfterToleratedFailuresCanBePasted(t *testing.T) {
 	shows(t, s, 0, "status --member m6", "next "+again, "!upgrade commit", "warning m6 runs 4.11.2")
 	shows(t, s, 0, "status --member m2", "!upgrade commit")
 	s.Status, s.Waves = "none", nil
-	shows(t, s, 80, "status --member m2", "Not committed", "!upgrade commit")
+	shows(t, s, 80, "status --member m2 --all", "4.11.2 is kept", "!upgrade commit")
 	s.Members, s.Versions = s.Members[4:6], map[string]int{s.Members[4].Version: 1, s.Members[5].Version: 1}
-	shows(t, s, 80, "status --member m5", "Not committed", "!upgrade commit")
+	shows(t, s, 80, "status --member m5 --all", "4.11.2 is kept", "!upgrade commit")
 	shows(t, thirty.status("finished", 30, 0, false), 0, "status --member m6", "next provd upgrade commit")
 }
 
@@ -55,7 +55,7 @@ func TestRunThatIsHeldUp(t *testing.T) {
 		s.Waiting = &tracking.Waiting{Reason: "TooManyDown", Message: "too many", Since: begun.Add(-since), Because: []string{"m20", "m21"}}
 		return s
 	}
-	shows(t, waits(0, time.Second), 80, "status", "! left", "m20 eu-2 4.11.2 pending counts as unavailable")
+	shows(t, waits(0, time.Second), 80, "status", "! left", "m20 counts as unavailable", "m21 eu-3 4.11.2 pending")
 	shows(t, waits(0, time.Second), 0, "status", "left=- ", "m21 member 4.11.2 pending")
 	shows(t, waits(2, time.Minute), 80, "status", "! left")
 	shows(t, waits(2, time.Second), 80, "status", "s left") // as between any two turns
@@ -64,7 +64,7 @@ func TestRunThatIsHeldUp(t *testing.T) {
 func TestUnknownWaitShowsTheServersRemedy(t *testing.T) {
 	s := thirty.status("working", 10, 0, false)
 	s.Waiting = &tracking.Waiting{Reason: "OfANewerServer", Message: "no licence", Since: begun, Do: "renew it"}
-	shows(t, s, 80, "status", "no licence (OfANewerServer)", "To do: renew it.")
+	shows(t, s, 80, "status", "no licence (OfANewerServer)", "Next: renew it")
 }
 
 func TestBriefPutBackNamesItsMachine(t *testing.T) {

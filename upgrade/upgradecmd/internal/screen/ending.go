@@ -13,10 +13,10 @@ import (
 // EndingText returns the final output of a watch. After a failure, it gives the cause, the state and the next steps, in
 // that order.
 func EndingText(v term.View, s *api.Status) []string {
-	sit := situation.Of(s, s.ObservedAt)
+	sit := situation.In(s)
 
 	// Every hand-over leaves an old process behind for a while, which only the status needs to mention.
-	sit.Findings = slices.DeleteFunc(sit.Findings, func(f situation.Finding) bool {
+	sit.Findings = slices.DeleteFunc(slices.Clone(sit.Findings), func(f situation.Finding) bool {
 		return f.Topic == situation.Lingering && f.Severity == situation.Info
 	})
 	findings := FindingLines(v, sit)
@@ -70,12 +70,19 @@ func canaryEndingLines(v term.View, s *api.Status) []string {
 		return canaryLines(v, s)
 	}
 
-	// The failure or the alarm has stated the verdict, so only its figures are new.
-	var lines []string
-	if situation.HasTraffic(evidence) && !evidence.Final {
-		lines = Row(v, "seen", situation.Comparison(evidence))
+	return alarmFigures(v, s)
+}
+
+// alarmFigures compares the traffic before and after a restart, if canary analysis has failed the run or raised an alarm.
+// The failure or the alarm has stated the verdict, so only its figures are new.
+func alarmFigures(v term.View, s *api.Status) []string {
+	if !failedByCanary(s) && !hasAlarm(s) {
+		return nil
 	}
-	return lines
+	if evidence := s.Analysis.Evidence; situation.HasTraffic(evidence) && !evidence.Final {
+		return Row(v, "seen", situation.Comparison(evidence))
+	}
+	return nil
 }
 
 // hasAlarm reports whether canary analysis has raised an alarm about a member that is still degraded.

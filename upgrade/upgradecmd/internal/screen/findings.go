@@ -1,7 +1,6 @@
 package screen
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -40,9 +39,18 @@ func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 				continue
 			}
 		}
-		lines = append(lines, withSeveritySign(v, f.Severity, ServerText(v, findingText(v, f)))...)
+		lines = append(lines, findingLines(v, f)...)
 	}
 	return lines
+}
+
+// findingLines formats one finding.
+func findingLines(v term.View, f situation.Finding) []string {
+	text := ServerText(v, findingText(v, f))
+	if f.Severity == situation.Info && !v.Plain {
+		return term.Wrap("- ", "  ", text, v.Width)
+	}
+	return withSeveritySign(v, f.Severity, text)
 }
 
 // findingText joins the headline, detail and deadline of f into sentences.
@@ -69,21 +77,4 @@ func findingText(v term.View, f situation.Finding) string {
 		return "restart " + text
 	}
 	return "warning " + text
-}
-
-// servingLines returns the status line that counts the members that serve clients. It returns nil for a standalone
-// server, whose outage is reported separately as a problem.
-func servingLines(v term.View, count situation.Serving) []string {
-	if count.Total < 2 {
-		return nil
-	}
-
-	text := fmt.Sprintf("%d of %d members", count.Count, count.Total)
-	if count.Why != "" {
-		text += " (" + term.Clean(count.Why) + ")"
-	}
-	if v.Brief {
-		return []string{term.Cut("Serving  "+text, v.Width)}
-	}
-	return labelled(v, "Serving", text)
 }

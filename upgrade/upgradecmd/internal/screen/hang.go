@@ -140,25 +140,3 @@ func silentMemberOf(last *api.Status) api.StatusMember {
 	}
 	return api.StatusMember{}
 }
-
-// absentLines returns the live display's notice for a server that has not responded for the duration silent during its
-// planned restart. As time passes, it explains that the server is restarting, that its shutdown may be slow, and
-// finally when it will roll back automatically.
-func absentLines(v term.View, last *api.Status, silent time.Duration) []string {
-	member := silentMemberOf(last)
-	stopTime := situation.StopTime(last)
-
-	text := "No response for " + term.SpanText(silent)
-	switch {
-	case silent < situation.MinStartTime:
-		text += ": the server is restarting"
-	case silent < situation.MinStartTime+stopTime:
-		text += ": the server may wait for its stop for up to " + term.SpanText(stopTime)
-	case situation.Reversible(last, member):
-		text += ". Unless it recovers, the server rolls back to " + term.Clean(last.Run.From)
-		if member.PutBackAt != nil {
-			text += " at " + v.Clock(*member.PutBackAt)
-		}
-	}
-	return term.Wrap("", "  ", text+".", v.Width)
-}

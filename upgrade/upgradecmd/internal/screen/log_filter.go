@@ -143,7 +143,7 @@ func endingCovers(s *api.Status, l tracking.Line) bool {
 // endingListsCut reports whether the EndingText of s states the cut work in l.
 func endingListsCut(s *api.Status, l tracking.Line) bool {
 	isCut := func(f situation.Finding) bool { return f.Topic == situation.TopicCut }
-	if !slices.ContainsFunc(situation.Of(s, s.ObservedAt).Findings, isCut) {
+	if !slices.ContainsFunc(situation.In(s).Findings, isCut) {
 		return false
 	}
 

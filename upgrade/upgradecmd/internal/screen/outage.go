@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -19,7 +21,6 @@ type Outage struct {
 	Single  bool   // there is no other member
 	Since   time.Time
 	Tries   int
-	Next    time.Duration // until the next try
 	Err     error
 	Targets string // the servers being tried
 
@@ -30,35 +31,6 @@ type Outage struct {
 	Took    time.Duration
 	Missed  int // lines of the transcript that are no longer available
 	Follow  int // lines that were written meanwhile
-}
-
-// outageLines returns the live display for an unplanned loss of contact with all members.
-func outageLines(v term.View, o Outage) []string {
-	lines := []string{""}
-	if text := cutOffOutageText(o); text != "" {
-		lines = append(lines, term.Wrap("Since "+v.Clock(o.Since)+", ", "  ", text+".", v.Width)...)
-	} else {
-		where := "cluster"
-		if o.Single {
-			where = "server"
-		}
-		lost := "Connection lost at " + v.Clock(o.Since) + ": "
-		lines = append(lines, term.Wrap(lost, "  ", causeText(o.Err), v.Width)...)
-		lines = append(lines, "The "+o.Run+" does not need this command; it continues in the "+where+".")
-	}
-
-	line := "Trying " + o.Targets + " again"
-	if o.Tries > 0 {
-		line += fmt.Sprintf(", %s so far, next in %s", times(o.Tries), term.SpanText(max(o.Next, time.Second)))
-	}
-	return append(lines, line+".   Give up: Ctrl-C")
-}
-
-func times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	return fmt.Sprintf("%d times", n)
 }
 
 // foundText returns the message that a watch has reconnected after the outage o, to follow the label "watching". It
@@ -101,4 +73,18 @@ func causeText(err error) string {
 		}
 	}
 	return term.OneLine(err.Error())
+}
+
+// cutOffOutageText returns the message for a watch whose outage o is a lost quorum or database, and otherwise "".
+func cutOffOutageText(o Outage) string {
+	var refusal *api.Refusal
+	switch {
+	case !errors.As(o.Err, &refusal):
+		return ""
+	case refusal.Reason == reasons.NoQuorum:
+		return term.Clean(refusal.Message) + "; the " + o.Run + " waits until you " + term.Clean(refusal.Remedy)
+	case refusal.Reason == reasons.RecordUnavailable && o.NoDatabase:
+		return term.OneLine(refusal.Message) + "; the " + o.Run + " waits: " + term.Clean(refusal.Remedy)
+	}
+	return ""
 }

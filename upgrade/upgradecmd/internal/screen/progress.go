@@ -2,139 +2,182 @@ package screen
 
 import (
 	"io"
-	"os"
+	"sync"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// An Output is where a reporter writes.
+// A Format is a way to show the progress of a command.
+type Format int
+
+// The formats.
+const (
+	Silent Format = iota
+	JSON          // one object for each event
+	Lines         // one line for each event, and at least one a minute
+	Live          // the events that matter, above one line that is redrawn
+)
+
+// An Output is where a Reporter writes.
 type Output struct {
-	Print            func(lines ...string) // to stdout
-	Err              io.Writer
+	Format           Format
+	Print            func(lines ...string)               // to stdout
+	Emit             func(object any)                    // likewise, as JSON
+	Err              io.Writer                           // has the live line
 	OutView, ErrView func(ahead time.Duration) term.View // with the clock of the server that far ahead
-	Resized          func() (c <-chan os.Signal, stop func())
 }
 
-// A Reporter shows the progress of a command. There is one for each
-// mode. Its methods may be called by several goroutines.
-type Reporter interface {
-	Doing(text string)                    // shows the current activity; "" clears it
-	Done(s Step)                          // reports a completed step of the command
-	Sending(sent, total int64, to string) // reports upload progress, after every read
-	Status(s api.Status, heard time.Time)
-	Line(l tracking.Line) // reports a transcript line, each once and in order
-	Lost(o Outage)        // reports a lost connection, and each retry
-	Found(o Outage)       // reports that the connection is restored
-	Aside(write func())   // calls write, which may use stderr, with the live display cleared
-	Close()               // stops the display
+// An event is something that has happened, in each format. A format omits it if its field is empty.
+type event struct {
+	object any
+	lines  []string
+	live   []string
 }
 
-// A Step is a completed part of a command: a word, a text, and fields for JSON output.
-type Step struct {
-	Word, Text string
-	Fields     map[string]any
-	LogOnly    bool // a terminal has shown the step's progress, and needs no permanent line for it
+const (
+	// RedrawEvery is the interval at which the live line is redrawn.
+	RedrawEvery = 100 * time.Millisecond
+
+	// heartbeat is the longest time without a line in the format Lines.
+	heartbeat = time.Minute
+)
+
+// A Reporter turns what a command does and learns into one stream of events, and shows that in one format. Its methods
+// may be called by several goroutines. Those that make events are in progress_events.go.
+type Reporter struct {
+	out     Output
+	stop    chan struct{}
+	stopped sync.WaitGroup
+
+	mu       sync.Mutex
+	activity func(term.View) string // describes what the command is doing; nil if nothing
+	drawn    string                 // the live line
+	lastLine time.Time
+
+	// These fields hold what is known, so that only changes become events.
+	latest   api.Status
+	ahead    time.Duration // of the server's clock
+	waiting  *tracking.Waiting
+	upload   upload
+	started  bool            // the command has reported the start of its run
+	reported map[string]bool // the keys of events that are shown only once
+	advice   string          // the headline of the advice in effect
 }
 
-// routine reports whether event log lines of the type typ describe normal steps that the terminal display already
-// shows, and so need not be printed.
-func routine(typ string) bool {
-	switch typ {
-	case "archive.received", "archive.verified", "run.staging", "run.staged",
-		"run.started", "run.finished", "run.failed",
-		"member.granted", "member.claimed", "member.prepared",
-		"member.restarting", "member.rejoining", "member.accepted", typeProgress:
-		return true
+// NewReporter returns a Reporter that writes to out. The caller must close it.
+func NewReporter(out Output) *Reporter {
+	r := &Reporter{out: out, stop: make(chan struct{}), lastLine: time.Now(), reported: map[string]bool{}}
+	if out.Format == Lines || out.Format == Live {
+		r.stopped.Go(r.tickUntilClosed)
 	}
-	return false
+	return r
 }
 
-// sameWait reports whether a and b give the same cause for an upgrade's waiting, or are both nil, so that each wait is
-// logged only once. If the period for which a new binary must stay healthy (Soaking) is prolonged, which changes Owner,
-// it counts as a new wait, because the announced length no longer holds.
-func sameWait(a, b *tracking.Waiting) bool {
-	if a == nil || b == nil {
-		return a == b
+// tickUntilClosed shows what changes only because time passes.
+func (r *Reporter) tickUntilClosed() {
+	interval := time.Second
+	if r.out.Format == Live {
+		interval = RedrawEvery
 	}
-	sameCause := a.Reason == b.Reason && a.Member == b.Member && a.Gate == b.Gate
-	reworded := a.Owner != b.Owner || a.Message != b.Message
-	prolonged := a.Reason == reasons.Soaking && reworded
-	return sameCause && !prolonged
-}
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
 
-// Silent is the reporter of --progress=none.
-type Silent struct{}
+	for {
+		select {
+		case <-r.stop:
+			return
+		case <-tick.C:
+		}
 
-// Doing discards the current activity; --progress=none shows no progress.
-func (Silent) Doing(string) {}
-
-// Done discards the report of a completed step.
-func (Silent) Done(Step) {}
-
-// Sending discards the progress of an upload.
-func (Silent) Sending(int64, int64, string) {}
-
-// Status discards a status update.
-func (Silent) Status(api.Status, time.Time) {}
-
-// Line discards a line of the upgrade's event log.
-func (Silent) Line(tracking.Line) {}
-
-// Lost discards the report of a lost connection.
-func (Silent) Lost(Outage) {}
-
-// Found discards the report of a restored connection.
-func (Silent) Found(Outage) {}
-
-// Aside calls write, which prints a message. There is no progress display to clear first.
-func (Silent) Aside(write func()) { write() }
-
-// Close does nothing, because there is no progress display to stop.
-func (Silent) Close() {}
-
-// A meter measures the rate of an upload over its last seconds, so that neither
-// a slow start nor an old burst misleads.
-type meter struct {
-	began time.Time
-	marks []mark // a tenth of a second apart or more
-	now   mark
-}
-
-type mark struct {
-	at   time.Time
-	sent int64
-}
-
-const meterWindow = 5 * time.Second
-
-// add records that sent bytes have been uploaded by now, and drops samples outside the window.
-func (m *meter) add(now time.Time, sent int64) {
-	m.now = mark{now, sent}
-	if m.began.IsZero() {
-		m.began = now
+		r.mu.Lock()
+		r.reportWait()
+		if r.activity != nil && time.Since(r.lastLine) >= heartbeat {
+			r.emit(event{lines: r.stamped("still " + r.activity(r.view()))})
+		}
+		r.redraw()
+		r.mu.Unlock()
 	}
-	if n := len(m.marks); n > 0 && now.Sub(m.marks[n-1].at) < 100*time.Millisecond {
+}
+
+// Close removes the live line.
+func (r *Reporter) Close() {
+	close(r.stop)
+	r.stopped.Wait()
+	r.Doing("")
+}
+
+// Doing sets the command's current activity; "" clears it.
+func (r *Reporter) Doing(text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.activity = nil
+	if text != "" {
+		r.activity = func(term.View) string { return text }
+	}
+	r.redraw()
+}
+
+// Aside calls write, which prints a message, while the live line is removed.
+func (r *Reporter) Aside(write func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.draw("")
+	write()
+	r.redraw()
+}
+
+// emit shows e. The caller holds r.mu, as for all unexported methods.
+func (r *Reporter) emit(e event) {
+	switch {
+	case r.out.Format == JSON && e.object != nil:
+		r.out.Emit(e.object)
+	case r.out.Format == Lines && len(e.lines) > 0:
+		r.out.Print(e.lines...)
+		r.lastLine = time.Now()
+	case r.out.Format == Live && len(e.live) > 0:
+		r.draw("")
+		r.out.Print(e.live...)
+		r.redraw()
+	}
+}
+
+// redraw updates the live line.
+func (r *Reporter) redraw() {
+	if r.out.Format != Live || r.activity == nil {
+		r.draw("")
 		return
 	}
-	m.marks = append(m.marks, m.now)
-	for len(m.marks) > 2 && now.Sub(m.marks[1].at) >= meterWindow {
-		m.marks = m.marks[1:]
+
+	// Some terminals wrap as soon as the last column is used.
+	v := r.out.ErrView(r.ahead)
+	r.draw(term.Cut("  "+r.activity(v), v.Width-1))
+}
+
+// draw replaces the live line, and leaves the cursor at its start. Erasing from there also removes the rows into which
+// a terminal has broken the line on becoming narrower. A broken terminal does not stop the command.
+func (r *Reporter) draw(line string) {
+	if line != r.drawn {
+		r.drawn = line
+		_, _ = io.WriteString(r.out.Err, "\r\x1b[J"+line+"\r")
 	}
 }
 
-// rate returns bytes per second; 0 if that is not known yet. The rate falls while
-// nothing is sent.
-func (m *meter) rate(now time.Time) float64 {
-	if len(m.marks) == 0 {
-		return 0
-	}
-	first := m.marks[0]
-	if span := now.Sub(first.at).Seconds(); span >= 0.2 {
-		return float64(m.now.sent-first.sent) / span
-	}
-	return 0
+// view returns the rendering settings for permanent lines.
+func (r *Reporter) view() term.View { return r.out.OutView(r.ahead) }
+
+// stamped returns text as a line that begins with the server's time.
+func (r *Reporter) stamped(text string) []string {
+	return []string{term.Stamp(time.Now().Add(r.ahead)) + " " + text}
+}
+
+// isFirst reports whether this is the first call with key.
+func (r *Reporter) isFirst(key string) bool {
+	first := !r.reported[key]
+	r.reported[key] = true
+	return first
 }

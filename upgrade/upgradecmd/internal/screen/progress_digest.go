@@ -25,7 +25,7 @@ const (
 	maxTroubles      = 3
 	maxReportedWaves = 10 // with more waves, progress is reported only in tenths of the members
 
-	typeProgress = "progress" // type of the digest's progress lines, which the live display omits
+	typeProgress = "progress" // type of the digest's progress lines, which the live line replaces
 )
 
 // Line filters the event log of a large cluster's upgrade. It returns the line to print for l, and false if l is
@@ -93,7 +93,7 @@ func (d *Digest) progressLine(s *api.Status, parts int) (line tracking.Line, due
 		d.part = complete
 		due = complete < parts // the end of the run is reported by its result instead
 	}
-	return tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}, due
+	return tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: largeProgress(s)}, due
 }
 
 // newWaveLine returns the line that announces the current wave of s.
@@ -104,8 +104,8 @@ func newWaveLine(s *api.Status) tracking.Line {
 	return tracking.Line{At: s.ObservedAt, Type: "wave", Text: text}
 }
 
-// progressSummary describes the progress of a large run on one line.
-func progressSummary(s *api.Status) string {
+// largeProgress describes the progress of a large run on one line.
+func largeProgress(s *api.Status) string {
 	text := fmt.Sprintf("%s, %d in flight", progressText(s), len(situation.InFlightIDs(s)))
 	if w := s.Waves; w != nil && w.Current > 0 {
 		text += ", wave " + waveText(w)

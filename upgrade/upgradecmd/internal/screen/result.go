@@ -206,7 +206,8 @@ func causeLines(v term.View, s *api.Status) []string {
 	if failed := failedIDs(s); len(failed) > 1 {
 		lines = append(lines, Row(v, "failed", NamesOf(s, failed, " "))...)
 	}
-	return append(lines, outputLines(*s)...)
+	const all = true
+	return append(lines, outputLines(v, s, all)...)
 }
 
 // stateLines says which versions run after a failure.
@@ -231,7 +232,7 @@ func failureSummary(v term.View, s *api.Status) string {
 // memberErrorLines returns a row for the error of each failed member, unless summary already quotes it.
 func memberErrorLines(v term.View, s *api.Status, summary string) (lines []string) {
 	for _, m := range s.Members {
-		if m.State != string(tracking.TurnFailed) {
+		if m.State != string(tracking.TurnFailed) || !endedInFailure(s) {
 			continue
 		}
 		if message := term.Clean(deref(m.Message)); !strings.Contains(summary, message) {
@@ -242,8 +243,8 @@ func memberErrorLines(v term.View, s *api.Status, summary string) (lines []strin
 }
 
 // outputLines shows the last output of the failed binary, from one member that reports it. Lines are not
-// wrapped, so that they can be copied and searched for.
-func outputLines(s api.Status) (lines []string) {
+// wrapped, so that they can be copied and searched for. Unless all is set, it has an excerpt.
+func outputLines(v term.View, s *api.Status, all bool) []string {
 	var shown *api.StatusMember
 	for i, m := range s.Members {
 		if len(m.Output) == 0 {
@@ -260,14 +261,33 @@ func outputLines(s api.Status) (lines []string) {
 	}
 
 	output := shown.Output
-	if failedByCanary(&s) {
+	if failedByCanary(s) {
 		output = withoutVerdict(output, s.Analysis.Evidence.Text)
 	}
 	if len(output) == 0 {
 		return nil
 	}
-	lines = []string{"  output of the failed binary on " + term.Clean(shown.ID) + ":"}
-	return append(lines, QuotedOutput(output)...)
+	heading := "  output of the failed binary on " + term.Clean(shown.ID) + ":"
+	if situation.FromJournal(s) {
+		heading = lastOutputHeading
+	}
+	lines := QuotedOutput(output)
+	if !all {
+		lines = excerpt(lines, v.Width)
+	}
+	return append([]string{heading}, lines...)
+}
+
+// excerpt keeps both ends of lines, and of each line. A panic has its cause at the start, and a log at the end.
+func excerpt(lines []string, width int) []string {
+	const keep = 2
+	if len(lines) > 2*keep+1 {
+		lines = slices.Replace(lines, keep, len(lines)-keep, "    | ...")
+	}
+	for i := range lines {
+		lines[i] = term.CutMiddle(lines[i], 2*width)
+	}
+	return lines
 }
 
 // QuotedOutput formats the output of a binary, to follow a heading.

@@ -19,7 +19,7 @@ func putBackOnM2(final string) api.Status {
 }
 
 func TestOutputOfTheFailedMemberStaysText(t *testing.T) {
-	got := strings.Join(outputLines(putBackOnM2("")), "\n")
+	got := strings.Join(outputLines(term.View{}, new(putBackOnM2("")), true), "\n")
 	if !strings.Contains(got, "on m2:\n") || !strings.HasSuffix(got, `| panic: \x1b[2Jno`) {
 		t.Error(got)
 	}

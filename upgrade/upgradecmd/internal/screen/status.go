@@ -1,7 +1,9 @@
 package screen
 
 import (
+	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -10,152 +12,219 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// StatusText returns the output of the status command, with the findings first and the next steps last.
-func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
+// statusRows is the height of the status without --all. A terminal of 24 rows also needs one for the prompt.
+const statusRows = 23
+
+// StatusText returns the output of the status command. On a terminal it begins with the answer: which version runs,
+// whether it serves, why, and what to do. Evidence follows as far as the screen has space, or in full if all is set.
+func StatusText(v term.View, s *api.Status, sit situation.Situation, all bool) []string {
 	if v.Plain {
 		return statusPlain(v, s, sit)
 	}
-	if situation.CutOff(s) {
-		return cutOffText(v, s, sit)
+
+	page := &page{width: v.Width, rows: statusRows - 2} // the footer and a blank line take the others
+	if all {
+		page.rows = math.MaxInt
 	}
 
-	head := FindingLines(v, sit)
-	if len(head) > 0 && !v.Brief {
-		head = append(head, "")
+	// The sections claim their space in the order of their importance. The first command must not be left out.
+	answer := page.force(answerLines(v, s, sit, all))
+	blocks := stepBlocks(v, s, sit.Next)
+	essential := slices.IndexFunc(sit.Next, func(step situation.Step) bool { return step.Command != nil }) + 1
+	steps := slices.Concat(page.force(slices.Concat(blocks[:essential]...)), page.fit(blocks[essential:]...))
+	problems := page.fit(problemBlocks(v, sit, all)...)
+	incomplete := page.overflowed
+	evidence := page.fit(memberErrorLines(v, s, situation.Failure(s)), outputLines(v, s, all), alarmFigures(v, s))
+
+	detail := page.fit(wavesLines(v, s), countLines(v, s))
+	detail = append(detail, page.fit(memberLines(v, s, page.rows))...)
+	detail = append(detail, page.fit(noteBlocks(v, s, all)...)...)
+	if len(detail) > 0 {
+		detail = slices.Insert(detail, 0, "")
 	}
 
-	// The cluster counts as idle only if no rollback is about to start.
-	var parts statusParts
-	idle := situation.Idle(*s) && situation.PendingRollback(s) == nil
-	if idle || s.Run == nil {
-		parts = idleStatus(v, s)
-	} else {
-		parts = runStatus(v, s, sit)
+	lines := slices.Concat(answer, problems, evidence, steps, detail)
+	footer := "More:  " + v.Hint("status", "--all")
+	switch {
+	case all:
+		return lines
+	case incomplete:
+		footer += "  # has further findings or steps"
 	}
-	head = slices.Concat(head, parts.head, servingLines(v, sit.Serving))
-
-	tail := slices.Concat(waitingLines(v, *s), parts.tail, canaryLines(v, s))
-	if !situation.Working(s) {
-		tail = slices.Concat(tail, dataLines(v, s), dataFileLines(v, s), bakeLines(v, s), FeedLines(v, s.Feed))
-	}
-	tail = append(tail, StepLines(v, s, sit.Next)...)
-
-	if v.Brief {
-		return briefScreen(v, s, head, tail, screenRows(v))
-	}
-	lines := slices.Concat(head, wavesLines(v, s), countLines(v, s), parts.members, tail)
-
-	// Adjacent sections may each bring a blank line. Keep only one of those.
-	bothBlank := func(a, b string) bool { return a == "" && b == "" }
-	return slices.CompactFunc(lines, bothBlank)
+	return append(lines, footer)
 }
 
-// statusParts holds the sections of the status screen that depend on whether there is a run.
-type statusParts struct {
-	head    []string // above the members
-	members []string
-	tail    []string // below them
+// A page counts the free rows of a screen.
+type page struct {
+	width, rows int
+	overflowed  bool // a block was left out
 }
 
-// idleStatus returns the sections of the status screen when no upgrade is staged or running.
-func idleStatus(v term.View, s *api.Status) statusParts {
-	parts := statusParts{
-		head:    term.Wrap("", "  ", "No upgrade is staged or running. "+RunningText(s)+".", v.Width),
-		members: idleTable(v, s),
+// force returns lines, and uses up their rows even if there are too few.
+func (p *page) force(lines []string) []string {
+	for _, line := range lines {
+		p.rows -= 1 + max(term.Width(line)-1, 0)/max(p.width, 1)
 	}
-
-	undecided := situation.Allows(s, "rollback") || situation.Allows(s, "commit")
-	if kept := KeptPhrase(s); kept != "" && undecided {
-		parts.tail = term.Wrap("Not committed: ", "  ", kept+".", v.Width)
-	}
-	return parts
+	return lines
 }
 
-// runStatus returns the sections of the status screen that describe a run.
-func runStatus(v term.View, s *api.Status, sit situation.Situation) statusParts {
-	parts := statusParts{
-		head: runHead(v, s),
-		tail: slices.Concat(pausedLines(v, s), cancelLines(v, s)),
+// fit returns the lines of blocks, up to the first block for which too few rows are left.
+func (p *page) fit(blocks ...[]string) (lines []string) {
+	for _, block := range blocks {
+		before := p.rows
+		if p.force(block); p.rows < 0 {
+			p.rows = before
+			p.overflowed = true
+			break
+		}
+		lines = append(lines, block...)
 	}
-	if !v.Brief {
-		parts.members = append([]string{""}, memberLines(v, s, 0)...)
-		parts.tail = append(parts.tail, recentLines(v, s)...)
-	}
-
-	parts.tail = append(parts.tail, "")
-	if situation.Ended(s) {
-		parts.tail = append(parts.tail, resultLines(v, s, sit)...)
-	}
-	return parts
+	return lines
 }
 
-// runHead returns the heading of the status screen: the run's versions, ID, progress and origin.
-func runHead(v term.View, s *api.Status) []string {
-	head := title(s)
-	if of := deref(s.Run.RollbackOf); of != "" {
-		head += " of " + term.ShortRun(of)
+// answerLines says which versions run and whether they serve, followed by the server's worst finding.
+func answerLines(v term.View, s *api.Status, sit situation.Situation, all bool) []string {
+	// Green is only for a cluster in which all members serve.
+	severity := sit.Severity
+	if severity == situation.Info || severity == situation.OK {
+		severity = situation.OK
+		if sit.Serving.Count < sit.Serving.Total {
+			severity = situation.Info
+		}
 	}
-	lines := term.Flow(head+"   run "+term.ShortRun(s.Run.ID)+"   "+howFar(v, *s), v.Width)
-	return append(lines, term.Wrap("", "  ", originText(s), v.Width)...)
+
+	worst := findingText(v, sit.Findings[0])
+	if sit.Findings[0].Topic == situation.TopicRun && endedInFailure(s) && deref(s.Run.Reason) != "" {
+		worst = strings.TrimSuffix(worst, ".") + " (" + *s.Run.Reason + ")."
+	}
+	worst = term.OneLine(worst)
+	if !all {
+		worst = term.CutMiddle(worst, maxFindingWidth)
+	}
+	return append(withSeveritySign(v, severity, servingText(s, sit.Serving)), term.Wrap("  ", "  ", worst, v.Width)...)
 }
 
-// idleTable returns the member table that --all shows for a large cluster without a run.
-func idleTable(v term.View, s *api.Status) []string {
-	if !situation.Large(s) || v.Brief {
-		return nil
+// maxFindingWidth is the length to which the status shortens its worst finding, so that the next steps stay in view.
+const maxFindingWidth = 600
+
+// servingText says which versions run, and whether they serve.
+func servingText(s *api.Status, serving situation.Serving) string {
+	alarm := "."
+	if len(s.Alarms) > 0 {
+		alarm = ", under an alarm."
 	}
-	var t term.Table
-	t.Add("MEMBER", "ROLE", "VERSION", "STATE", "ZONE")
-	for _, m := range s.Members {
-		t.Add(term.Clean(m.ID), term.Clean(m.Role), VersionOf(&m), stateWord(s, &m), term.Clean(m.Zone))
+
+	switch {
+	case serving.Total == 1:
+	case s.Stale: // nothing is known of the members that do not respond
+		return RunningText(s) + ", as far as " + term.Clean(s.ObservedBy) + " knows."
+	case len(s.Members) == 1: // --member has removed the others
+		return term.Clean(s.Members[0].ID) + ": " + RunningText(s) + "; " + serving.String() + alarm
+	default:
+		return RunningText(s) + "; " + serving.String() + alarm
 	}
-	return append([]string{""}, t.Lines()...)
+
+	member := &s.Members[0]
+	name := strings.TrimSpace(Product(s) + " " + term.Clean(servedVersion(member)))
+	if serving.Count == 0 {
+		return name + " is not serving."
+	}
+	return name + " is serving" + alarm
 }
 
-// cancelLines describes a cancellation in progress, and the members that it waits for.
-func cancelLines(v term.View, s *api.Status) []string {
-	if situation.PendingRollback(s) != nil {
-		return term.Wrap("", "  ", v.Yellow(PendingRollbackText(s)), v.Width)
+// servedVersion returns the version that has the clients of m. After a hand-over, that may be the old process.
+func servedVersion(m *api.StatusMember) string {
+	for _, old := range m.Old {
+		if old.Accepting {
+			return old.Version
+		}
 	}
-	if !situation.Working(s) || !situation.Cancelling(s) {
-		return nil
-	}
-
-	text := "The " + situation.Kind(s.Run) + " is being cancelled."
-	if busy := situation.InFlightIDs(s); len(busy) > 0 && !situation.Single(s) {
-		text += " It ends when " + sentenceOf(s, Cleaned(busy)) + Verb(busy, " is done.", " are done.")
-	}
-	return term.Wrap("", "  ", term.Clean(text), v.Width)
+	return m.Version
 }
 
-// originText describes who started the run, with which archive and options.
-func originText(s *api.Status) string {
+// problemBlocks formats each finding after the first. Unless all is set, it omits those that report no problem.
+func problemBlocks(v term.View, sit situation.Situation, all bool) (blocks [][]string) {
+	for _, finding := range sit.Findings[1:] {
+		if all || finding.Severity != situation.OK {
+			blocks = append(blocks, findingLines(v, finding))
+		}
+	}
+	return blocks
+}
+
+// noteBlocks returns the sections below the members. Unless all is set, it has only those that may affect a decision.
+func noteBlocks(v term.View, s *api.Status, all bool) [][]string {
+	if all && !situation.FromJournal(s) {
+		return [][]string{
+			runLines(v, s), waitingLines(v, s), canaryLines(v, s), keptLines(v, s), dataLines(v, s),
+			dataFileLines(v, s), bakeLines(v, s), FeedLines(v, s.Feed), recentLines(v, s),
+		}
+	}
+
+	var blocks [][]string
+	lacksDatabase := s.Stale && s.Fleet != nil // the wait has the database's error
+	if lacksDatabase || (situation.HeldUp(s) && situation.Working(s)) {
+		blocks = append(blocks, waitingLines(v, s))
+	}
+	if slices.ContainsFunc(s.Members, hasDataAside) {
+		blocks = append(blocks, dataFileLines(v, s))
+	}
+	blocks = append(blocks, bakeLines(v, s))
+	if !failedByCanary(s) && !hasAlarm(s) { // the findings have any other verdict
+		blocks = append(blocks, canaryEndingLines(v, s))
+	}
+	if s.Run != nil && s.Run.Note.Reason != "" {
+		blocks = append(blocks, runLines(v, s))
+	}
+	if s.Feed != nil && s.Feed.Latest != "" {
+		blocks = append(blocks, FeedLines(v, s.Feed))
+	}
+	return blocks
+}
+
+// hasDataAside reports whether m keeps writes that a rollback has set aside.
+func hasDataAside(m api.StatusMember) bool { return m.Data != nil && len(m.Data.Aside) > 0 }
+
+// runLines describes the run: its versions, its ID, who started it, and with which archive and options.
+func runLines(v term.View, s *api.Status) []string {
 	run := s.Run
-	var parts []string
-	if who := notedText(run.StartedBy, run.Note); who != "" {
-		parts = append(parts, who)
+	if run == nil || situation.Idle(*s) {
+		return nil
 	}
-	if run.Plan != "" {
-		parts = append(parts, "plan "+term.Clean(run.Plan))
+
+	parts := []string{term.ShortRun(run.ID) + ": " + situation.Kind(run) + " " + versions(run.From, run.To)}
+	add := func(applies bool, text string) {
+		if applies {
+			parts = append(parts, text)
+		}
 	}
-	if run.Archive != "" {
-		parts = append(parts, "archive "+term.ShortDigest(run.Archive, 6, 4)+" "+SignedText(run.SignedBy, run.Unsigned))
+
+	add(run.RollbackOf != nil, "undoes "+term.ShortRun(deref(run.RollbackOf)))
+	add(run.RetryOf != nil, "retry of "+term.ShortRun(deref(run.RetryOf)))
+	if run.StartedAt != nil {
+		parts = append(parts, "started at "+v.Clock(*run.StartedAt))
 	}
-	if len(run.Overrides) > 0 {
-		parts = append(parts, "skipping the checks "+term.Clean(strings.Join(run.Overrides, ", ")))
+	if run.FinishedAt != nil {
+		parts = append(parts, "ended at "+v.Clock(*run.FinishedAt))
 	}
-	if run.AllowOutage {
-		parts = append(parts, "outage allowed")
-	}
-	if len(run.Forgotten) > 0 {
-		parts = append(parts, "excluding "+NamesOf(s, Cleaned(run.Forgotten), ", "))
-	}
-	if failed := deref(run.RetryOf); failed != "" {
-		parts = append(parts, "retry of "+term.ShortRun(failed))
-	}
-	return strings.Join(parts, ", ")
+	add(run.StartedBy != "", notedText(run.StartedBy, run.Note))
+	add(run.Plan != "", "plan "+term.Clean(run.Plan))
+	add(run.Archive != "", "archive "+term.ShortDigest(run.Archive, 6, 4)+" "+SignedText(run.SignedBy, run.Unsigned))
+	add(len(run.Overrides) > 0, "skipping the checks "+term.Clean(strings.Join(run.Overrides, ", ")))
+	add(run.AllowOutage, "outage allowed")
+	add(len(run.Forgotten) > 0, "excluding "+NamesOf(s, Cleaned(run.Forgotten), ", "))
+	return labelled(v, "Run", strings.Join(parts, ", "))
 }
 
+// keptLines names the previous binaries that the members keep for a rollback.
+func keptLines(v term.View, s *api.Status) []string {
+	if kept := KeptPhrase(s); kept != "" {
+		return labelled(v, "Previous", kept)
+	}
+	return nil
+}
+
+// SignedText names the keys that have signed an archive.
 func SignedText(by []string, unsigned bool) string {
 	if unsigned || len(by) == 0 {
 		return "NOT signed"
@@ -167,8 +236,8 @@ func SignedText(by []string, unsigned bool) string {
 func RunningText(s *api.Status) string {
 	groups := map[string][]string{}
 	for _, m := range s.Members {
-		if m.Healthy {
-			groups[VersionOf(&m)] = append(groups[VersionOf(&m)], term.Clean(m.ID))
+		if version := VersionText(servedVersion(&m)); m.Healthy {
+			groups[version] = append(groups[version], term.Clean(m.ID))
 		}
 	}
 	running := slices.Sorted(maps.Keys(groups))
@@ -180,7 +249,7 @@ func RunningText(s *api.Status) string {
 	case len(running) == 0:
 		return "No member is responding"
 	case situation.Single(s):
-		return Product(s) + " " + running[0] + " is running"
+		return fmt.Sprintf("%s %s is running", Product(s), running[0])
 	}
 
 	var parts []string

@@ -106,7 +106,7 @@ func membersPlain(v term.View, s *api.Status) []string {
 	members := s.Members
 	var omitted []string
 	if v.Brief {
-		members, omitted = briefPlain(v, s)
+		members, omitted = briefPlain(s)
 	}
 
 	var cannotRollBack map[string]bool

@@ -2,33 +2,20 @@ package screen
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// lastLines is how many lines of the transcript a status shows.
-const lastLines = 6
-
-// recentLines formats the last lines of the upgrade's event log for the status command. Once the upgrade has ended, it
-// omits the events that the summary of its result covers.
-func recentLines(v term.View, s *api.Status) []string {
-	log := slices.Clone(s.Transcript.Lines)
-	if situation.Ended(s) {
-		inResult := []string{"run.failed", "run.finished", "member.data", "member.put-back"}
-		log = slices.DeleteFunc(log, func(l tracking.Line) bool { return slices.Contains(inResult, l.Type) })
-	}
-
-	lines := []string{""}
-	first := "Last lines  "
-	for _, l := range log[max(0, len(log)-lastLines):] {
-		lines = append(lines, lineText(v, first, l)...)
-		first = "            "
+// recentLines formats the run's event log for status --all.
+func recentLines(v term.View, s *api.Status) (lines []string) {
+	label := "Log      "
+	for _, l := range s.Transcript.Lines {
+		lines = append(lines, lineText(v, label, l)...)
+		label = "         "
 	}
 	return lines
 }
@@ -57,19 +44,7 @@ func lineText(v term.View, margin string, l tracking.Line) []string {
 		clock = term.Pad("", len(time.TimeOnly))
 	}
 	prefix := margin + fmt.Sprintf("%s  %s  %s ", clock, term.Pad(member, 2), term.Pad(word, 12))
-	if !v.Brief {
-		return term.Wrap(prefix, strings.Repeat(" ", len(prefix)), text, v.Width)
-	}
-	return wrapToTwoLines(v, prefix, text)
-}
-
-// wrapToTwoLines wraps text after prefix, and shortens it in the middle so that it fits in two lines.
-func wrapToTwoLines(v term.View, prefix, text string) []string {
-	const hang = "          "
-	const unused = 10 // the columns allowed for what wrapping between words leaves empty
-	space := max(2*v.Width-len(prefix)-len(hang)-unused, idWidth)
-	lines := term.Wrap(prefix, hang, term.CutMiddle(text, space), v.Width)
-	return lines[:min(len(lines), 2)]
+	return term.Wrap(prefix, strings.Repeat(" ", min(len(prefix), v.Width/2)), text, v.Width)
 }
 
 // lineWords returns a label for the transcript line l, derived from its type, and its text without a leading repetition
@@ -125,4 +100,36 @@ func linePlain(l tracking.Line) string {
 		word += " " + text
 	}
 	return strings.Join(append(parts, word), " ")
+}
+
+// transcriptLines formats a line of the event log for a terminal, in red if it reports a failure.
+func transcriptLines(v term.View, l tracking.Line) []string {
+	lines := lineText(v, "", l)
+	if isFailure(l) {
+		for i, line := range lines {
+			lines[i] = v.Red(line)
+		}
+	}
+	return lines
+}
+
+// isFailure reports whether a line describes a failure.
+func isFailure(l tracking.Line) bool {
+	switch l.Type {
+	case "member.failed", "member.exited", "member.put-back", "member.tolerated", "member.deferred", "canary.alarm":
+		return true
+	}
+	return false
+}
+
+// routine reports whether lines of the type typ describe normal steps, which the live line of a terminal covers.
+func routine(typ string) bool {
+	switch typ {
+	case "archive.received", "archive.verified", "run.staging", "run.staged",
+		"run.started", "run.finished", "run.failed",
+		"member.granted", "member.claimed", "member.prepared",
+		"member.restarting", "member.rejoining", "member.accepted", typeProgress:
+		return true
+	}
+	return false
 }

@@ -1,7 +1,6 @@
 package screen
 
 import (
-	"cmp"
 	"os"
 	"strconv"
 	"strings"
@@ -13,47 +12,26 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// waitingLines describes what the run waits for, since and until when, and whether it needs manual intervention.
-func waitingLines(v term.View, s api.Status) []string {
+// waitingLines describes what the run waits for, and since and until when.
+func waitingLines(v term.View, s *api.Status) []string {
 	wait := s.Waiting
 	if wait == nil {
 		return nil
 	}
-	if v.Brief && situation.Soaking(&s) {
-		return nil // a brief screen shows the wait for a new binary to stay healthy in that member's row
-	}
 
-	text := ServerText(v, wait.Message) + " (" + term.Clean(wait.Reason) + "). Since " + v.Clock(wait.Since)
+	text := ServerText(v, wait.Message) + " (" + term.Clean(wait.Reason) + "), since " + v.Clock(wait.Since)
 	if !wait.Until.IsZero() {
 		text += ", until " + v.Clock(wait.Until)
-		if wait.Owner != "" && !v.Brief {
-			text += " (" + term.Clean(wait.Owner) + ")"
-		}
 	}
-
-	text += waitActionSuffix(v, s)
-	return append([]string{""}, term.Wrap(v.Yellow("Waiting")+": ", "  ", text+".", v.Width)...)
+	if wait.Owner != "" {
+		text += " (" + term.Clean(wait.Owner) + ")"
+	}
+	return labelled(v, "Waiting", text)
 }
 
 // isRoutine reports whether w is part of every run, and needs nothing from the operator.
 func isRoutine(w *tracking.Waiting) bool {
 	return situation.ReasonOf(w.Reason).Wait == situation.Routine
-}
-
-// waitActionSuffix returns a sentence to append, which says whether the operator has to act on s.Waiting, or "".
-func waitActionSuffix(v term.View, s api.Status) string {
-	switch situation.ReasonOf(s.Waiting.Reason).Wait {
-	case situation.Routine:
-		return ". No action is required"
-	case situation.Manual:
-		s.ObservedAt = v.Now // NeedsIntervention measures how long the wait has lasted up to this time
-		if situation.NeedsIntervention(&s) {
-			return ". This needs manual intervention"
-		}
-	case 0: // the reason is unknown here, and comes from a newer server
-		return ". To do: " + ServerText(v, cmp.Or(s.Waiting.Do, "check the logs"))
-	}
-	return ""
 }
 
 // CommandsIn expands the commands in a server's message to full command lines, and protects them from wrapping.
@@ -111,18 +89,6 @@ func waitingPlain(v term.View, w *tracking.Waiting) string {
 		parts = append(parts, "do="+term.Quote(ServerText(v, w.Do)))
 	}
 	return strings.Join(parts, " ")
-}
-
-// pausedLines describes who paused the run and when. It returns nil if the run is not paused.
-func pausedLines(v term.View, s *api.Status) []string {
-	if s.Paused == nil {
-		return nil
-	}
-	line := v.Yellow("PAUSED") + ByWhom(s.Paused.By) + " since " + v.Clock(s.Paused.Since)
-	if busy := situation.InFlightIDs(s); len(busy) > 0 {
-		line += "; " + CountOf(s, Cleaned(busy)) + " will be completed"
-	}
-	return term.Wrap("", "  ", line, v.Width)
 }
 
 // PendingRollbackText describes a cancellation and the rollback that follows it as one operation.

@@ -71,7 +71,7 @@ func waveText(w *api.Waves) string {
 
 // leftSuffix returns a suffix such as ", about 9s left", or "" if the run's remaining time is unknown.
 func leftSuffix(s *api.Status) string {
-	if left := situation.TimeLeft(s); left > 0 {
+	if left := situation.In(s).Left; left > 0 {
 		return ", about " + leftSpan(left) + " left"
 	}
 	return ""

@@ -1,5 +1,5 @@
-// Package term formats text for terminals. It detects a stream's capabilities, colors and measures lines, aligns
-// tables, and redraws a live region.
+// Package term formats text for terminals. It detects a stream's capabilities, colors and measures lines, and aligns
+// tables.
 //
 // It knows nothing about upgrades, and imports only general helpers from this module.
 //

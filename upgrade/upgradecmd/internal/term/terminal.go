@@ -19,7 +19,6 @@ type Machine struct {
 	Signals  func() (c <-chan os.Signal, stop func())      // subscribes to the signals that stop a command
 	HungUp   func() (c <-chan os.Signal, stop func())      // likewise to the loss of the terminal; may be nil
 	Unread   func() (c <-chan os.Signal, stop func())      // likewise to the loss of the output's reader; may be nil
-	Resized  func() (c <-chan os.Signal, stop func())
 	Loc      *time.Location
 }
 
@@ -31,7 +30,6 @@ func ThisMachine() Machine {
 		Signals:  func() (<-chan os.Signal, func()) { return notify(os.Interrupt, syscall.SIGTERM) },
 		HungUp:   notifyHangUp,
 		Unread:   func() (<-chan os.Signal, func()) { return notify(syscall.SIGPIPE) },
-		Resized:  func() (<-chan os.Signal, func()) { return notify(resizeSignals...) },
 		Loc:      time.Local,
 	}
 }

@@ -2,12 +2,7 @@
 
 package term
 
-import (
-	"os"
-	"syscall"
-)
-
-var resizeSignals = []os.Signal{syscall.SIGWINCH}
+import "os"
 
 // enableEscapes does nothing, because Unix terminals interpret escape sequences by default.
 func enableEscapes(*os.File) {}

@@ -6,9 +6,6 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// resizeSignals is empty: the size is asked for at every redraw.
-var resizeSignals []os.Signal
-
 // enableEscapes makes the console f interpret escape sequences. A console without that support prints them literally.
 func enableEscapes(f *os.File) {
 	var mode uint32

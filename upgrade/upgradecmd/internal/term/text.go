@@ -179,24 +179,6 @@ func CutMiddle(s string, n int) string {
 	return string(all[:keep/2]) + mark + string(all[len(all)-(keep+1)/2:])
 }
 
-// Flow wraps line to n columns, breaking only at wide gaps between its fields.
-func Flow(line string, n int) []string {
-	const gap = "   "
-	var lines []string
-	for i, part := range strings.Split(line, gap) {
-		last := len(lines) - 1
-		switch {
-		case i == 0:
-			lines = append(lines, part)
-		case Width(lines[last])+len(gap)+Width(part) > n:
-			lines = append(lines, "  "+part)
-		default:
-			lines[last] += gap + part
-		}
-	}
-	return lines
-}
-
 // glue is a space at which Wrap does not break. Clean escapes it, so untrusted text cannot contain it.
 const glue = "\u00a0"
 

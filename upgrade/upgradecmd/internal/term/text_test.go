@@ -1,13 +1,10 @@
 package term
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/leaderlast/leaderlast/internal/testsupport/termtest"
 )
 
 func TestTexts(t *testing.T) {
@@ -36,11 +33,6 @@ func TestTexts(t *testing.T) {
 		{Cut("0123456789", 10), "0123456789"},
 		{Cut("\x1b[31m0123456789\x1b[0m", 8), "\x1b[31m01234...\x1b[0m"},
 		{Cut("\x1b[31m01234567\x1b[0m", 8), "\x1b[31m01234567\x1b[0m"},
-		{Bar(0, 100), "[>-----------------------------]"},
-		{Bar(50, 100), "[==============>---------------]"},
-		{Bar(100, 100), "[==============================]"},
-		{Bar(200, 100), "[==============================]"},
-		{Bar(1, 0), "[>-----------------------------]"},
 	} {
 		if c.got != c.want {
 			t.Errorf("got %q, want %q", c.got, c.want)
@@ -64,42 +56,6 @@ func TestWrap(t *testing.T) {
 		if diff := cmp.Diff(c.want, Wrap("do ", "   ", c.text, c.n)); diff != "" {
 			t.Errorf("%q at %d (-want +got):\n%s", c.text, c.n, diff)
 		}
-	}
-}
-
-// The region erases exactly what it drew, even after the terminal became narrower.
-func TestRegion(t *testing.T) {
-	s := termtest.NewScreen(t, 20, 10)
-	var r Region
-	draw := func(lines ...string) {
-		w, h := s.Size()
-		s.Write([]byte(r.Draw(lines, w, h-2)))
-	}
-	s.Write([]byte("stays\n"))
-	draw("one", "two")
-	if got := r.Draw([]string{"one", "two"}, 20, 8); got != "" {
-		t.Errorf("the same again writes %q", got)
-	}
-	draw("three")
-	if got := s.Text(); got != "stays\nthree\n" {
-		t.Errorf("after a redraw:\n%s", got)
-	}
-	draw("a line of more than twenty columns", "b")
-	if got := s.Text(); got != "stays\na line of more th...\nb\n" {
-		t.Errorf("a long line:\n%s", got)
-	}
-	s.Resize(8, 10)
-	draw("c")
-	if got := s.Text(); got != "stays\nc\n" {
-		t.Errorf("after a resize:\n%s", got)
-	}
-	draw(strings.Fields("0 1 2 3 4 5 6 7 8 9 10 11 12")...)
-	if got := strings.Count(s.Text(), "\n"); got != 9 {
-		t.Errorf("%d rows, want 8 of the region and one above:\n%s", got, s.Text())
-	}
-	s.Write([]byte(r.Clear(8)))
-	if got := s.Text(); got != "stays\n" {
-		t.Errorf("after the end:\n%s", got)
 	}
 }
 
