@@ -50,6 +50,7 @@ func (s *session) serverGone(ctx context.Context, earlier *api.Status, output []
 		Remedy:  "fix the cause, and start the server",
 	}, earlier.ProgramPath)
 	down.status.Waiting.Reason = reasons.ServerDown
+	down.status.Waiting.Do = down.Remedy
 	down.status.Members[0].Output = output
 	return down
 }
@@ -110,7 +111,8 @@ func (s *session) impatiently(ctx context.Context) (_ context.Context, stop func
 				return
 			}
 
-			refusal := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Message: "no answer in time"}
+			refusal := &api.Refusal{Kind: api.Unavailable, Reason: reasons.Unreachable, Message: "no answer in time",
+				Remedy: "check the server's log"}
 			down := s.fromJournal(ctx, refusal, path)
 			asked := s.connected.Load() // the time for a login does not count
 			if !down.hasProcess() || (asked != nil && time.Since(*asked) >= answerTime) {

@@ -64,9 +64,11 @@ func Status(ctx context.Context, path, product, command string) api.Status {
 	}
 
 	now := time.Now().UTC()
-	wait := &tracking.Waiting{Reason: reasons.ServerDown, Member: member.ID, Since: now, Message: account}
+	wait := &tracking.Waiting{Reason: reasons.ServerDown, Member: member.ID, Since: now, Message: account,
+		Do: "fix any error that its log shows, and start the server unless its supervisor does"}
 	if mayHaveProcess(ctx, path, command) {
 		wait.Reason = reasons.Unreachable
+		wait.Do = "check its log; if it hangs, restart it"
 	}
 	return api.Status{
 		Schema:      api.StatusSchema,

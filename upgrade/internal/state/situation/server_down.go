@@ -25,10 +25,9 @@ func (m *moment) serverDown() (Finding, []Step) {
 		Headline: "The server on this machine is not running",
 		Detail:   m.Waiting.Message,
 	}
-	start := step("fix any error that its log shows, and start the server unless its supervisor does")
+	start := step(m.Waiting.Do)
 	if waitsFor(&m.Status, reasons.Unreachable) {
 		finding.Headline = "The server on this machine does not respond"
-		start = step("check its log; if it hangs, restart it")
 	}
 
 	member := &m.Members[0]
