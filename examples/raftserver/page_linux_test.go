@@ -12,22 +12,83 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // pins returns the key digests of the members' certificates, for a browser that does not trust their CA.
 func (f *fleet) pins() (pins []string) {
 	for _, b := range f.boxes {
-		text, err := os.ReadFile(filepath.Join(b.dir, democerts.CertFile))
-		f.must(err)
-		block, _ := pem.Decode(text)
-		cert, err := x509.ParseCertificate(block.Bytes)
-		f.must(err)
-		sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
-		pins = append(pins, base64.StdEncoding.EncodeToString(sum[:]))
+		pins = append(pins, pinOf(f.t, b.node))
 	}
 	return pins
+}
+
+// pinOf returns the key digest of the certificate of n.
+func pinOf(t *testing.T, n *node) string {
+	text, err := os.ReadFile(filepath.Join(n.dir, democerts.CertFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	block, _ := pem.Decode(text)
+	cert, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// logInAt opens the page of n, and logs in.
+func logInAt(t *testing.T, b *browsertest.Browser, n *node) {
+	users, err := os.ReadFile(filepath.Join(n.dir, "data", "users"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	user, password, _ := strings.Cut(strings.TrimSpace(string(users)), ":")
+	b.Open(n.url + "/api/v3/system/upgrade/")
+	b.Type("#user", user)
+	b.Type("#secret", password)
+	b.Click("Log in")
+}
+
+// The page's own member has this library. It stops, and the page carries on with members of the oldest.
+func TestPageFailsOverToTheOldestLibrary(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
+	c := newTestCluster(t)
+	c.begin(committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+versionName(0)))
+	c.stage(1, faults.None)
+	c.run(upgradecmd.CodeOK, c.nodes[0], "start", "--pause-after", "1")
+	var pins []string
+	for _, n := range c.nodes {
+		pins = append(pins, pinOf(t, n))
+	}
+	config := browsertest.Config{Trust: pins, Patience: waitLimit}
+	first := browsertest.Start(t, config)
+	logInAt(t, first, c.nodes[0])
+	first.AwaitText("Paused", "1 of 3 members done")
+
+	upgraded := browsertest.Eval[string](first, "status.members.find(m => m.state === 'done').id")
+	own := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.id == upgraded })]
+	b := browsertest.Start(t, config)
+	logInAt(t, b, own)
+	b.AwaitText("Connected to " + own.id)
+	own.stop()
+	b.AwaitText("while "+own.id+" is unreachable", own.id+" is not responding")
+
+	b.Click("Roll back now")
+	b.AwaitText("The members that run another version restart into it")
+	b.Click("Back")
+	b.Click("Cancel")
+	b.Type("#word", "cancel")
+	b.Click("Cancel the upgrade")
+	b.AwaitText("Cancelled by admin")
+	if errors := b.Errors(); len(errors) > 0 {
+		t.Errorf("the console says %q", errors)
+	}
 }
 
 // A member's page shows the whole upgrade. While that member is down, the page uses another one, and its buttons keep
@@ -37,17 +98,10 @@ func TestPage(t *testing.T) {
 	g := &group{t: t, size: 3, binary: built(t), args: []string{"--member-timeout", "10m"}} // a member is held for long
 	f := g.start()
 	f.t = t
-	users, err := os.ReadFile(filepath.Join(f.boxes[0].dir, "data", "users"))
-	f.must(err)
-	user, password, _ := strings.Cut(strings.TrimSpace(string(users)), ":")
 	b := browsertest.Start(t, browsertest.Config{Trust: f.pins(), Patience: waitLimit})
 
 	first := f.boxes[slices.IndexFunc(f.boxes, func(b *box) bool { return b != f.leader() })]
-	b.Open(first.url + "/api/v3/system/upgrade/")
-	b.AwaitText("Leave it empty if you have a token")
-	b.Type("#user", user)
-	b.Type("#secret", password)
-	b.Click("Log in")
+	logInAt(t, b, first.node)
 	b.Await("performance.getEntriesByName(new URL('login', location).href).length > 0")
 	b.Open(first.url + "/api/v3/system/upgrade/") // the login survives this, and is valid at the other members
 	b.Size(1200, 640, false)
