@@ -60,7 +60,7 @@ func (o *operator) awaitMain(label string) {
 // rollBack rolls back to the first version.
 func (o *operator) rollBack() {
 	o.Click("Roll back")
-	o.AwaitText("back to " + firstVersion + ".")
+	o.AwaitText("This rolls") // the preview
 	o.Type("#word", firstVersion)
 	o.SaveScreenshot("cluster-rollback")
 	o.Click("Roll back")
@@ -115,7 +115,7 @@ func TestPageUpgradesWithoutAMember(t *testing.T) {
 	}
 
 	o.Click("Start")
-	o.AwaitText("has finished", "2 of 3 members done, 1 skipped")
+	o.AwaitText("has finished", "2 of 3 members done, 1 skipped", "2 members run "+versionName(1))
 	o.SaveScreenshot("cluster-without-end")
 }
 

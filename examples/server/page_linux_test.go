@@ -32,3 +32,34 @@ func TestPageOfAHang(t *testing.T) {
 	b.AwaitText("The upgrade to 1.1.0 has failed", "The server runs 1.0.0")
 	b.SaveScreenshot("server-failed")
 }
+
+// A release has changed the format of the data. The dialog of the rollback leads to the copy, and names its price.
+func TestPageRollsBackWithTheCopy(t *testing.T) {
+	tiertest.Need(t, tiertest.Proof)
+	t.Parallel()
+	k := startKVD(t, kvdConfig{})
+	client := &deployment{kvd: k}
+	client.put("color", "blue")
+	b, archive := openPage(t, k)
+	b.Size(1280, 800, false)
+	b.Choose("Upload a release", archive(build{version: "1.1.0", format: "2"}, 2))
+	b.Click("Start")
+	b.AwaitText("The upgrade to 1.1.0 has finished")
+	client.put("color", "green")
+	k.http.CloseIdleConnections()
+
+	// The server suggests the copy, or refuses the rollback without it, depending on what it has learnt so far.
+	b.Click("Roll back")
+	b.AwaitText("Restore the copy of the data")
+	if !browsertest.Eval[bool](b, "form.elements.restore_data.checked") {
+		b.Tick("Restore the copy of the data")
+	}
+	b.Await("$('means').innerText.includes('set aside')")
+	b.Type("#word", "1.0.0")
+	b.SaveScreenshot("server-restore-data")
+	b.Click("Roll back")
+	b.AwaitText("The server runs 1.0.0")
+	if got := client.get("color"); got != "blue" {
+		t.Errorf("the color is %q after the rollback", got)
+	}
+}

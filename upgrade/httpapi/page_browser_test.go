@@ -99,7 +99,8 @@ func TestPageStates(t *testing.T) {
 		{"failed", "waits", "Roll back, Upload a release, Retry, Dismiss", []string{"has failed on m3", "1.0.0 was put back there", "panic: <b>index</b>"}},
 		{"cancelled", "waits", "Upload a release, Roll back",
 			[]string{"The upgrade to 1.1.0 was cancelled", "The versions in use are 1.0.0, 1.1.0."}},
-		{"without", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"2 of 3 members done, 1 skipped"}},
+		{"without", "good", "Upload a release, Roll back, Commit, Dismiss",
+			[]string{"2 of 3 members done, 1 skipped", "2 members run 1.1.0."}},
 		{"finished", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"The upgrade to 1.1.0 has finished", "3 of 3 members done", "1.0.0 is kept for a rollback"}},
 	} {
 		f.show(pageStates()[c.state])
@@ -300,7 +301,8 @@ func TestPageShowsARestart(t *testing.T) {
 	status := pageStates()["finished"]
 	status.RollingRestart = &tracking.Restart{ID: "s1", Status: tracking.Working, Done: 1, Total: 3}
 	f := newShown(status)
-	b := openPage(t, showing(t, f))
+	h, asked := recordingChanges(t, showing(t, f))
+	b := openPage(t, h)
 	b.AwaitText("A rolling restart is in progress, 1 of 3 done")
 	status.RollingRestart = &tracking.Restart{ID: "s1", Status: tracking.Finished, Result: "restarted <b>3</b>"}
 	f.show(status)
@@ -315,4 +317,12 @@ func TestPageShowsARestart(t *testing.T) {
 	}
 	f.show(status)
 	b.AwaitText("A drain of "+holder+" is waiting for", "stopped after its drain")
+
+	// Cancel ends the drain, and leaves the finished run alone.
+	b.Click("Cancel")
+	b.AwaitText("no reboot is pending on " + holder)
+	confirm(b)
+	if got := <-asked; got != "DELETE restart?id=s2" {
+		t.Errorf("the request is %s", got)
+	}
 }

@@ -335,6 +335,9 @@ func pageStates() map[string]upgrade.Status {
 
 	without := finished
 	without.Progress = api.Progress{Done: 2, Skipped: 1, Total: 3}
+	without.Members = slices.Clone(finished.Members)
+	without.Members[2].State = "skipped"
+	without.Members[2].Version = ""
 	all["without"] = without
 
 	cancelled := base("none", "stage", "rollback")

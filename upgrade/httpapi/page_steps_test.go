@@ -158,6 +158,24 @@ func TestPageFollowsTheFirstStep(t *testing.T) {
 		t.Errorf("the upload is %s", got)
 	}
 
+	// A staged archive that the server advises to replace is discarded first.
+	suggest("staged", "FILE")
+	b.Choose(mainButton(b), archiveFile(t, "fix.zip", 100))
+	if got := <-asked + ", " + <-asked; got != "DELETE stage, POST stage" {
+		t.Errorf("the replacement is %s", got)
+	}
+
+	// Two steps only ask, and need no confirmation.
+	suggest("failed", "check --skip-check busy")
+	b.Click("Run the checks")
+	if got := <-asked; got != "POST check?skip=busy" {
+		t.Errorf("the check is %s", got)
+	}
+	b.Await("/checks have passed|check has failed/.test($('answer').innerText)")
+	suggest("none", "available")
+	b.Click("Read the feed")
+	b.Await("$('answer').innerText.includes('no newer release')")
+
 	// A step with an option that the page does not know is left to the command.
 	suggest("none", "rollback --carefully")
 	b.AwaitText("/opt/raftkvd/raftkvd upgrade rollback --carefully")

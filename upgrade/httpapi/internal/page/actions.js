@@ -82,7 +82,7 @@ async function check({ options }) {
   tell([notice({ tone: 'calm', lines: ['Checking the members…'] })])
   const report = await (await request(withOptions('check', { ...options, installed }), { method: 'POST' })).json()
   const verdict = report.ready ? { tone: 'good', lines: ['The checks have passed.'] } : { tone: 'bad', lines: ['A check has failed.'] }
-  tell([notice(verdict), ...problems(report.checks.filter(c => c.result === 'fail'))])
+  tell([notice(verdict), ...problems((report.checks || []).filter(c => c.result === 'fail'))])
 }
 
 // lookForRelease makes the server read its feed now.

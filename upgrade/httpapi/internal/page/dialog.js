@@ -31,7 +31,7 @@ const refused = e => !e.status
 // choices has the label of each option that the dialog shows as a checkbox.
 const choices = {
   skip: id => 'Skip the check ' + id + (id === 'failed-before' ? ': retry a binary that has already failed there' : ''),
-  forget: id => 'Exclude ' + id + ': the run does not wait for it, and leaves it as it is',
+  forget: id => 'Exclude ' + id + (status.members.some(m => m.id === id && m.healthy) ? ': it stays on its version' : ': it is permanently lost'),
   allow_outage: () => 'Allow an outage: clients wait while a member restarts',
   restore_data: () => 'Restore the copy of the data: writes since the upgrade are set aside',
 }

@@ -74,7 +74,7 @@ function drawTop(at) {
   set($('title'), 'title', title)
   write($('product'), s.product)
   write($('source'), wantsLogin !== null ? 'As of ' + clock(s.observed_at) : lostSince ? 'No connection for ' + span(secondsLost())
-    : outdated() ? 'No response for ' + span(secondsOld()) : 'Connected to ' + s.observed_by + (server && s.observed_by !== home ? ', while ' + home + ' is unreachable' : ''))
+    : outdated() ? 'No response for ' + span(secondsOld()) : 'Connected to ' + s.observed_by + (server && s.observed_by !== home && !homeIsUp() ? ', while ' + home + ' is unreachable' : ''))
   const sign = { bad: '✕ ', waits: '! ', good: '✓ ' }[at.tone] || ''
   // A hidden tab does not poll, so its title must claim nothing about the present.
   set(document, 'title', (document.hidden ? 'Not updated since ' + clock(confirmedAt) : sign + at.head) + ' – ' + s.product)
@@ -187,9 +187,11 @@ function askToLogInAt(id, e) {
   logIn()
 }
 
+const homeIsUp = () => status.members.some(m => m.id === home && m.healthy && !away(m))
+
 // returnHome switches back to the member that this page came from, once it responds again.
 async function returnHome() {
-  if (!server || document.hidden || !status.members.some(m => m.id === home && m.healthy && !away(m))) return
+  if (!server || document.hidden || !homeIsUp()) return
   const answer = await request('status?view=2', { at: '', method: 'HEAD', signal: AbortSignal.timeout(2000) }).catch(() => null)
   if (!answer || !server) return
   server = ''

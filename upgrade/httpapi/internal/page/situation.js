@@ -114,7 +114,7 @@ function versions() {
 
 function whatRuns() {
   const all = Object.entries(versions())
-  if (all.length === 1) return (single() ? 'The server runs ' : 'All members run ') + all[0][0] + '.'
+  if (all.length === 1 && status.members.every(m => m.version)) return (single() ? 'The server runs ' : 'All members run ') + all[0][0] + '.'
   return sentence(list(all.map(([version, n]) => n + (n === 1 ? ' member runs ' : ' members run ') + version)))
 }
 
