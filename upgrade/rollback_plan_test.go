@@ -164,17 +164,17 @@ func compareRollbackWithPlan(t *testing.T, f *Cluster, opt api.RollbackOptions) 
 	return true
 }
 
-// The preview of a rollback to a version that has to be named leaves the target of automatic rollbacks alone.
+// The preview of a return to a release that was rolled back does not make that the target of a local rollback.
 func TestRollbackPlanKeepsThePreviousBinary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
-		f.UpgradePartly("1.2.0")
-		f.MustRollBackTo("1.1.0")
+		f.MustRollBackTo("1.0.0")
+		f.UpgradePartly("1.2.0") // m2 would return to 1.0.0, and also keeps 1.1.0
 		f.Rest()
 
 		before := rollbackState(f)
-		plan, err := f.At("m2").PlanRollback(f.Ctx, api.RollbackOptions{To: "1.0.0"})
-		if err != nil || len(plan.Moves) != 1 {
+		plan, err := f.At("m2").PlanRollback(f.Ctx, api.RollbackOptions{To: "1.1.0"})
+		if err != nil || plan.To != "1.1.0" {
 			t.Fatalf("%+v, %v", plan, err)
 		}
 		if diff := cmp.Diff(before, rollbackState(f)); diff != "" {

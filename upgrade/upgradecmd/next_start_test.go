@@ -1,11 +1,15 @@
 package upgradecmd
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // Each command that restarts a server prompts on a terminal if that server has dropped privileges. Without a terminal,
@@ -76,4 +80,26 @@ func TestCheckSuggestsWhatIsAccepted(t *testing.T) {
 			t.Error(r.text())
 		}
 	}
+}
+
+// Check and plan leave out a member that the upload has excluded, and suggest a start that is accepted.
+func TestPlanWithoutAnExcludedMember(t *testing.T) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(begun))
+		o := &operator{Cluster: enginetest.NewCluster(t, "m1", "m2", "m3")}
+		if err := os.WriteFile("kvd.zip", enginetest.Packed(t, "1.1.0"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		o.SetDowntime(24 * time.Hour)
+		o.At("m3").Kill(enginetest.ErrKilled)
+		o.Rest()
+		o.SetDowntime(time.Second)
+		o.expect(0, "stage kvd.zip --forget m3", "staged")
+
+		o.expect(CodeRefused, "check", "Without m3 writes would be unavailable")
+		o.expect(CodeRefused, "plan", "without m3, each restart of a voter stops writes", "not upgraded: m3")
+		o.expect(0, "plan --allow-outage", "start --plan", "--allow-outage")
+		o.expect(0, "start --allow-outage --watch", "finished")
+	})
 }
