@@ -112,6 +112,21 @@ func TestGoldenCanaryLive(t *testing.T) {
 	moments(t, "canary-live-held", watch, time.Second)
 }
 
+// The watch of a rollback ends at an alarm, and gives the choices once in every format.
+func TestHeldRollbackGivesItsChoicesOnce(t *testing.T) {
+	heldRollback := func(s *script) {
+		isHeld(s)
+		s.Begin.Run["kind"] = "rollback"
+	}
+	for _, progress := range []string{"tty", "plain", "none"} {
+		r := run(t, setup{script: "cluster-working", width: 110, change: heldRollback,
+			args: []string{"upgrade", "status", "--watch", "--progress", progress}})
+		if r.code != CodeAlarm || strings.Count(r.text(), "upgrade resume") != 1 {
+			t.Errorf("with progress %s, the exit code is %d:\n%s", progress, r.code, r.text())
+		}
+	}
+}
+
 func TestCanaryInTheJSONStream(t *testing.T) {
 	text := run(t, setup{script: "cluster-working", change: heldThenFinished,
 		args: []string{"-o", "json", "upgrade", "status", "--watch"}}).text()

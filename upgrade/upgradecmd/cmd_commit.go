@@ -91,7 +91,7 @@ func (s *session) reportCommit(before *api.Status, kept []screen.Keep) {
 // confirmCommit asks the operator to confirm making an upgrade permanent, and lists the consequences. kept holds the
 // previous versions whose binaries would be deleted.
 func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []screen.Keep) error {
-	s.printText(func(v term.View) []string { return screen.FindingLines(v, situation.Of(&before, before.ObservedAt)) })
+	s.printText(func(v term.View) []string { return screen.FindingLines(v, situation.In(&before)) })
 
 	required := "confirmation is required to commit, which rules out a rollback"
 	summary := "This deletes all previous binaries, although no member reports one."

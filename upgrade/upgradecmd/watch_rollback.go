@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
@@ -69,7 +70,11 @@ func alarmMayFollow(s *api.Status) bool {
 func (w *watch) heldError(s api.Status) error {
 	w.s.reporter.Doing("")
 	w.s.setFinalStatus(s)
-	w.s.printText(func(v term.View) []string { return heldLines(v, &s) })
+	if sit := situation.In(&s); !w.s.reporter.HasAdvised() {
+		w.s.printText(func(v term.View) []string {
+			return append(screen.FindingLines(v, sit), screen.StepLines(v, &s, sit.Next)...)
+		})
+	}
 
 	return &ExitError{Code: CodeAlarm, Err: &api.Refusal{
 		Kind:    api.Conflict,
@@ -77,25 +82,6 @@ func (w *watch) heldError(s api.Status) error {
 		Message: "the rollback is paused: " + s.Analysis.Alarm,
 		Remedy:  seeStatus,
 	}}
-}
-
-// heldLines describes the alarm that holds the rollback in s, and lists the commands that the operator can run.
-func heldLines(v term.View, s *api.Status) []string {
-	summary := situation.In(s)
-
-	var lines []string
-	for _, finding := range summary.Findings {
-		if finding.Topic == situation.TopicCanary {
-			text := term.Clean(finding.Headline + ": " + finding.Detail + ".")
-			lines = append(lines, term.Wrap("", "  ", text, v.Width)...)
-		}
-	}
-	for _, step := range summary.Next {
-		if len(step.Command) > 0 && step.Member == "" {
-			lines = append(lines, "  To "+term.Clean(step.Text)+":  "+v.Hint(step.Command...))
-		}
-	}
-	return lines
 }
 
 // beginPatience is how long a watch waits for a rollback to begin after the upgrade is cancelled. The members may have

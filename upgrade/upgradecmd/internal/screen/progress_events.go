@@ -184,6 +184,13 @@ func (r *Reporter) reportAdvice() {
 	r.emit(e)
 }
 
+// HasAdvised reports whether the next steps for the latest status have been shown.
+func (r *Reporter) HasAdvised() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.advice != "" && r.out.Format != Silent
+}
+
 // isWatch reports whether step only suggests watching the run.
 func isWatch(step situation.Step) bool { return slices.Contains(step.Command, "--watch") }
 

@@ -93,11 +93,11 @@ func answerLines(v term.View, s *api.Status, sit situation.Situation, all bool) 
 		}
 	}
 
-	worst := findingText(v, sit.Findings[0])
-	if sit.Findings[0].Topic == situation.TopicRun && endedInFailure(s) && deref(s.Run.Reason) != "" {
-		worst = strings.TrimSuffix(worst, ".") + " (" + *s.Run.Reason + ")."
+	finding := sit.Findings[0]
+	if finding.Topic == situation.TopicRun && endedInFailure(s) && deref(s.Run.Reason) != "" {
+		finding.Headline += " (" + *s.Run.Reason + ")"
 	}
-	worst = term.OneLine(worst)
+	worst := term.OneLine(findingText(v, finding))
 	if !all {
 		worst = term.CutMiddle(worst, maxFindingWidth)
 	}
