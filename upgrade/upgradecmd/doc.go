@@ -21,8 +21,8 @@
 // gives a clean log alongside the live display. Color is enabled separately for each stream. Text from a server is
 // escaped, so that its control characters never reach the terminal.
 //
-//	--progress=tty     redraws the last lines, at most ten times a second; the alternate screen
-//	                   is never used
+//	--progress=tty     one line for each step, and below them one live line with what is
+//	                   happening now
 //	--progress=plain   one line for each step, with its time in UTC, and at least one a minute.
 //	                   This is the default for a pipe, TERM=dumb and ACCESSIBLE
 //	--progress=none    only results
@@ -47,7 +47,7 @@
 //
 // A command that reaches its server through a Unix socket also looks for that server's processes. It ends with
 // [CodeNeedsHands] and the server's last output once there has been none for 30 seconds, unless a supervisor may still
-// restart the server.
+// restart the server. A command that gets no answer at all reports what the journal on this machine knows.
 //
 // # Exit codes
 //
@@ -59,9 +59,9 @@
 // Each operator's command is in cmd_VERB.go (resume in cmd_pause.go, unstage in cmd_cancel.go, available in
 // cmd_latest.go), and the release commands are in internal/release. cmd_upgrade_file.go has "upgrade FILE", group.go
 // the parent command, options.go the common flags, exit_codes.go the exit codes, and abridge_output.go the rule for
-// large clusters. watch.go follows a run, and watch_end.go reports its result. Package situation decides what a status
-// means, and internal/screen renders it and the progress of a watch. run_flags.go derives the run options from
+// large clusters. watch.go follows a run, and watch_end.go reports its result. The server says what a status means,
+// and internal/screen renders that and the progress of a watch. run_flags.go derives the run options from
 // rollout.Options.Table. repeated_flags.go and unused_flags.go report flags that are repeated or have no effect, and
 // auto_restrictions.go an update policy that is loosened. local_server.go detects that a local server is down, and
-// server_down.go reports it.
+// server_down.go reports it from the journal.
 package upgradecmd

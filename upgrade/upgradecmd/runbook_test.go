@@ -14,10 +14,7 @@ import (
 // cluster.
 func TestRunbookScreens(t *testing.T) {
 	book := termtest.Runbook{Path: filepath.Join(here, "../../docs/guides/runbook.md"), Update: *update}
-	r := run(t, setup{script: "cluster", single: true, width: 110, args: []string{"upgrade", "status"},
-		change: func(s *script) { s.Begin.Hang = []string{"m1"} }})
-	book.Check(t, "no-answer", strings.ReplaceAll(r.text(), "10.0.0.11:8092", "127.0.0.1:9111"), "✗", "✗")
-	r = run(t, setup{script: "cluster-working", width: 110, args: []string{"upgrade", "status"}, change: isHeld})
+	r := run(t, setup{script: "cluster-working", width: 110, args: []string{"upgrade", "status"}, change: isHeld})
 	example := strings.NewReplacer("provd", "raftkvd", "4.11.2", "1.0.0", "4.12.0", "1.1.0")
 	book.Check(t, "canary-held", example.Replace(r.text()), "✗ raftkvd", "is intended")
 }
