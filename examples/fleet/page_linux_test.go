@@ -28,15 +28,15 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	b.Type("#secret", settings.Token)
 	b.Click("Log in")
 	b.AwaitText("21 of 21 members are serving", "All members run "+v0)
-	start := func(version string) {
-		b.Choose("Upload a release", release(version))
-		b.Type("[name=waves]", "1,3,25%")
+	start := func() {
 		b.AwaitText("21 members, in waves of 1, 3, ")
 		b.SaveScreenshot("fleet-plan")
 		b.Click("Start")
 	}
 
-	start(v1)
+	b.Choose("Upload a release", release(v1))
+	b.Type("[name=waves]", "1,3,25%")
+	start()
 	b.AwaitText("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 7 on "+v1)
 	b.AwaitText("The last output of "+v1+" on m", dies.file(v1))
 	if b.SaveScreenshot("fleet-canary"); b.Tone() != "waits" || b.Buttons()[0] != "Upload a release" {
@@ -50,7 +50,9 @@ func TestPageOfAFailedCanary(t *testing.T) {
 		t.Errorf("%d members have started %s", touched, v1)
 	}
 
-	start(nth(2))
+	// The suggested step repeats the waves of the failed run.
+	b.Choose("Upload a release", release(nth(2)))
+	start()
 	b.AwaitText("The upgrade to "+nth(2)+" has finished", "21 of 21 members done")
 	if errors := b.Errors(); len(errors) > 0 {
 		t.Errorf("the console says %q", errors)
