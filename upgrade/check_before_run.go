@@ -73,8 +73,8 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, run *runst
 	return ownSummary, precheck.Refuse(checks)
 }
 
-// checkOthersForRetry returns the checks of the other members' machines for run, a retry. A first attempt leaves them to
-// the run. A retry that failed there would replace the failed run, which has the evidence of the cause.
+// checkOthersForRetry returns the checks of the other members' machines for run, a retry. A first attempt leaves them
+// to the run. A retry that failed there would replace the failed run, which has the evidence of the cause.
 func (o *Orchestrator) checkOthersForRetry(ctx context.Context, v *decide.View, run *runstate.Run,
 	request *decide.Launch) []api.Check {
 	if v.FetchesByWave() {

@@ -129,7 +129,7 @@ func (p *planner) findAbsent() {
 	}
 }
 
-// listSteps adds a step for each participant to the report, in the order of their turns. It sets p.skipped and p.pending.
+// listSteps adds a step to the report for each participant, in turn order. It sets p.skipped and p.pending.
 func (p *planner) listSteps() {
 	p.skipped = decide.Excused(p.checked.Checks)
 

@@ -188,7 +188,8 @@ func (l *launcher) attemptRollback(ctx context.Context, v decide.View, request d
 // A rehearsal ends here, because the members can be checked only once the restart has ended.
 func (l *launcher) preemptRestart(ctx context.Context, v *decide.View, request *decide.Launch) error {
 	if l.dry != nil {
-		rules := tracking.Rules{Rollout: rollout.Resolve(request.Rollout, l.o.c.Rollout), RestoreData: request.RestoreData}
+		waves := rollout.Resolve(request.Rollout, l.o.c.Rollout)
+		rules := tracking.Rules{Rollout: waves, RestoreData: request.RestoreData}
 		l.dry.note(api.RollbackStarts, v, &rules, request.Forget)
 		return nil
 	}

@@ -189,8 +189,8 @@ func Problems(checks []api.Check) []api.Check {
 	return append(blocking, rest...)
 }
 
-// AgainLine suggests repeating the command in words after a fix. It suggests another release if this one can never pass,
-// because its counter is too low or it has failed before.
+// AgainLine suggests repeating the command in words after a fix. It suggests another release if this one can never
+// pass, because its counter is too low or it has failed before.
 func AgainLine(v term.View, checks []api.Check, words ...string) string {
 	neverPasses := slices.ContainsFunc(checks, func(c api.Check) bool {
 		return c.Result == api.Fail && (c.ID == api.CheckCounter || c.ID == api.CheckFailedBefore)

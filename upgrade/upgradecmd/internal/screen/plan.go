@@ -42,7 +42,9 @@ func PlanText(v term.View, p *api.PlanReport, next Commands) []string {
 }
 
 // isStandalone reports whether p is the plan of a standalone server.
-func isStandalone(p *api.PlanReport) bool { return len(p.Steps) == 0 || len(p.Steps)+len(p.Excluded) == 1 }
+func isStandalone(p *api.PlanReport) bool {
+	return len(p.Steps) == 0 || len(p.Steps)+len(p.Excluded) == 1
+}
 
 // planHead returns the heading of a plan: its ID, its versions, and the size and pace of the cluster.
 func planHead(p *api.PlanReport) string {
