@@ -66,7 +66,12 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	//   - Only staging changes its state outside that loop, and its fields do not depend on the others.
 	o.staging.Observe(&v)
 	o.turn.Observe(&v)
-	v.Local.OldProcessRunning = len(o.old.Running()) > 0
+	for _, old := range o.old.Running() {
+		v.Local.OldProcessRunning = true
+		if old.Accepting {
+			v.Local.ServedBy = old.Version
+		}
+	}
 	v.Local.Standing = o.standing()
 	o.timers.observe(&v)
 	o.peers.ObserveLeader(&v)

@@ -110,3 +110,13 @@ func TestFinalLineAfterLocalRollback(t *testing.T) {
 		}
 	}
 }
+
+func TestFinalStateNamesTheProcessThatServes(t *testing.T) {
+	const want = "Now: m1 1 (its old process still serves with 0.9), m2 1, m3 1."
+	v := three()
+	v.Local.ServedBy = "0.9"
+
+	if got := v.FailRun(v.Draft(), "", "Cancelled", "cancelled").Run.FinalState; !strings.Contains(got, want) {
+		t.Errorf("final message %q, want %q", got, want)
+	}
+}

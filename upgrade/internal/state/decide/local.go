@@ -49,6 +49,8 @@ type LocalBinary struct {
 	Committing bool
 	// OldProcessRunning reports whether an old process is still running on this machine after a socket hand-over.
 	OldProcessRunning bool
+	// ServedBy is the version of such a process if it has the clients, because this one has stepped aside.
+	ServedBy string
 }
 
 // LocalRelease describes this member's copy of the release that the run installs.

@@ -119,6 +119,9 @@ func (v *View) checkResult(member string) *runstate.Checked {
 
 // describeVersion returns the version of a member for a message, with a remark if the information may be out of date.
 func (v *View) describeVersion(id string) string {
+	if id == v.Self && v.Local.ServedBy != "" {
+		return v.Local.Version + " (its old process still serves with " + v.Local.ServedBy + ")"
+	}
 	if id == v.Self {
 		return v.Local.Version
 	}
