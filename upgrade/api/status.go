@@ -190,6 +190,8 @@ type StatusRollback struct {
 	// ByName lists other kept versions, such as one that was rolled back. A rollback restores one of them only if
 	// [RollbackOptions.To] names it.
 	ByName []string `json:"by_name,omitempty"`
+	// Incomplete lists the versions in ByName that some member cannot restore, so that it would have to be excluded.
+	Incomplete []string `json:"incomplete,omitempty"`
 
 	// LastGood is the kept version that ran before a release which was replaced under its alarm, or "".
 	LastGood string `json:"last_good,omitempty"`

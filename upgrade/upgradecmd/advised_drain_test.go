@@ -93,6 +93,13 @@ func drainScenes() []adviceScene {
 				raiseAlarm(d)
 				drainUntilReboot(d)
 			}},
+		{name: "alarm during a drain that the rollback must wait for", code: CodeAlarm, advice: "rollback; status --watch",
+			enter: func(d *drill) {
+				raiseAlarm(d)
+				d.exits(CodeOK, "drain m2")
+				d.cluster.SetDowntime(30 * time.Second)
+				d.reboot("m2")
+			}},
 		{name: "alarm during a rolling restart", code: CodeAlarm, advice: "rollback; status --watch; cancel",
 			enter: func(d *drill) {
 				raiseAlarm(d)

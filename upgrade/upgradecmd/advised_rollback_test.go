@@ -106,6 +106,26 @@ func rollbackScenes() []adviceScene {
 				d.clearFaults()
 				d.exits(CodeOK, "unstage")
 			}},
+		{name: "alarm after the rollback of a release that reached one member", code: CodeAlarm, advice: "FILE; manual",
+			enter: func(d *drill) {
+				d.begin("1.1.0")
+				d.reach(reasons.Soaking)
+				d.exits(CodeOK, "rollback --now --watch")
+				d.crash("m2", 2)
+			},
+			verify: func(d *drill) {
+				if rollback := d.document().Rollback; rollback.LastGood != "" || !slices.Contains(rollback.Incomplete, "1.1.0") {
+					d.Errorf("only m2 has had 1.1.0, and the status says %+v", rollback)
+				}
+			}},
+		{name: "failed retry of a binary that was rolled back", code: CodeFailed,
+			advice: "manual; retry --skip-check failed-before; unstage",
+			enter: func(d *drill) {
+				failTrial("m2")(d)
+				d.clearFaults()
+				d.inject(failsRestart, "m2", "")
+				d.exits(CodeFailed, "retry --skip-check failed-before --watch")
+			}},
 		{name: "rolled back", advice: "commit",
 			enter: despite(func(*drill) {})},
 		{reason: reasons.NoPrevious, code: CodeFailed, advice: "FILE; retry --forget m3; unstage",

@@ -81,10 +81,11 @@ func (v *View) carryLastGood(next *runstate.Run) {
 	}
 }
 
-// leftGoodReleaseForAlarmedOne reports whether run is an operator's finished rollback from a release that had neither
-// failed nor raised an alarm, to a version that now has an alarm. The release that it left is then the last good one.
+// leftGoodReleaseForAlarmedOne reports whether run is an operator's finished rollback from a release that ran on all
+// members, and had neither failed nor raised an alarm, to a version that now has an alarm. The release that it left is
+// then the last good one.
 func leftGoodReleaseForAlarmedOne(run *runstate.Run) bool {
-	if !finished(run) || !OperatorLeaves(run, run.From) {
+	if !finished(run) || !OperatorLeaves(run, run.From) || !slices.Contains(run.Ran, run.From) {
 		return false
 	}
 	leftTroubledRelease := run.Troubled == run.ID

@@ -169,6 +169,15 @@ func (v *View) PossibleRollback() api.StatusRollback {
 	plan.Members = slices.DeleteFunc(plan.Members, func(id string) bool { return !able(id) })
 	plan.Cannot = append(plan.Cannot, migrated...)
 
+	for _, version := range plan.ByName {
+		unable := func(id string) bool {
+			return v.takesPartInRollback(id, version, false) && !v.mayRollBack(id, version, v.irreversible(id))
+		}
+		if !v.Fleet && v.anyMember(unable) { // a fleet skips such members
+			plan.Incomplete = append(plan.Incomplete, version)
+		}
+	}
+
 	allMigrated := len(migrated) > 0 && len(plan.Members) == 0
 	targetTooOld := len(plan.Cannot) > 0 && v.tooOld(plan.To)
 	if allMigrated || targetTooOld {

@@ -82,19 +82,11 @@ func returnedFrom(s *api.Status, version string) bool {
 	})
 }
 
-// lastGood returns the last release that proved healthy, or "" if the server names none.
-func lastGood(s *api.Status) string {
-	if s.Rollback == nil {
-		return ""
-	}
-	return s.Rollback.LastGood
-}
-
 // leaveBadVersion adds the step that ends on a healthy version, if the default rollback target is not healthy.
 func (p *plan) leaveBadVersion() {
 	status := &p.Status
 
-	if good := lastGood(status); good != "" {
+	if good := RollbackOf(status).LastGood; good != "" {
 		if good != Target(status) && len(status.Alarms) > 0 {
 			p.rollBackTo(good, "roll back to "+good+", the last good release")
 		}
@@ -116,7 +108,7 @@ func (p *plan) leaveBadTarget() {
 	originMissing := status.Fleet == nil && !allHave(status, rollback.From)
 	if rollback.Troubled || originMissing {
 		if targetHasAlarm {
-			p.add("install a fixed release", p.installCommand()...)
+			p.installFix()
 		}
 		return
 	}
@@ -148,18 +140,19 @@ func allHave(s *api.Status, version string) bool {
 
 // offerLastGood adds the rollback to the last good release, while its replacement has yet to prove healthy.
 func (p *plan) offerLastGood() {
-	good := lastGood(&p.Status)
+	good := RollbackOf(&p.Status).LastGood
 	if good != Target(&p.Status) {
 		p.rollBackTo(good, "if needed, roll back to "+good+", the last good release")
 	}
 }
 
-// rollBackTo adds a rollback that names its target, if the server has that version and it is advisable.
+// rollBackTo adds a rollback that names its target, if all members can restore that version and it is advisable.
 func (p *plan) rollBackTo(version, text string) {
-	if p.Rollback == nil {
-		return
+	rollback := RollbackOf(&p.Status)
+	available := slices.Contains(rollback.ByName, version) && !slices.Contains(rollback.Incomplete, version)
+	if rollback.To == version {
+		available = len(rollback.Cannot) == 0 || p.Fleet != nil
 	}
-	available := p.Rollback.To == version || slices.Contains(p.Rollback.ByName, version)
 	if !available || !p.advisable(version) {
 		return
 	}

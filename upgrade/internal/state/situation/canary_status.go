@@ -91,9 +91,7 @@ func (p *plan) whileHeld() {
 		return
 	}
 
-	if RollbackCancels(status) && p.rollbackAdvisable() {
-		p.addRollback(Target(status), step("cancel and roll back to "+Target(status), RollbackCommand(status)...))
-	} else {
+	if !p.cancelAndRollBack() {
 		p.add(cancelFirst, "cancel")
 	}
 

@@ -61,7 +61,7 @@ func (p *plan) afterLateRollback() {
 	if alarmed := p.membersWith(Alarmed); len(alarmed) > 0 {
 		p.add("check the log of " + names(alarmed))
 	}
-	p.add("install a fixed release", p.installCommand()...)
+	p.installFix()
 	if Allows(&p.Status, "unstage") {
 		p.add("stay on "+p.versionToStayOn()+", and end the warning", "unstage")
 	}

@@ -109,7 +109,7 @@ func (p *plan) addForState() {
 		p.add(cmp.Or(restart.Do, "check the log of "+restart.Turn.Member))
 	case migrationNeedsFix(status):
 		version := Migration(status)
-		p.add("install a fixed release", p.installCommand()...)
+		p.installFix()
 		p.add("if "+version+" did not change the schema", "cancel", "--schema-unchanged", version)
 	case Working(status), Cancelling(status), PendingRollback(status) != nil, is(status, tracking.Staging):
 		p.whileWorking()
@@ -267,6 +267,19 @@ func (p *plan) advisable(target string) bool {
 	}
 	return reversal.Decide(facts, reversal.AsAdvice).Allows()
 }
+
+// cancelAndRollBack adds the step that replaces the upgrade in progress with its rollback. It reports whether it has.
+func (p *plan) cancelAndRollBack() bool {
+	status := &p.Status
+	if !RollbackCancels(status) || !p.rollbackAdvisable() {
+		return false
+	}
+	p.addRollback(Target(status), step("cancel and roll back to "+Target(status), RollbackCommand(status)...))
+	return true
+}
+
+// installFix adds the step to install a fixed release.
+func (p *plan) installFix() { p.add("install a fixed release", p.installCommand()...) }
 
 // installCommand returns the command that installs an archive, with the flags that the cluster's state requires.
 func (p *plan) installCommand() []string { return startCommand(&p.Status, File) }

@@ -57,7 +57,6 @@ func runOf(s *api.Status) *api.StatusRun { return cmp.Or(s.Run, &api.StatusRun{}
 // feedOf returns the state of automatic updates in s, or an empty one. It never returns nil.
 func feedOf(s *api.Status) *api.StatusFeed { return cmp.Or(s.Feed, &api.StatusFeed{}) }
 
-// rollbackOf returns what s reports about a possible rollback, or an empty report. It never returns nil.
 // RollbackOf returns what a rollback would do. It is empty for a stale status, which does not tell.
 func RollbackOf(s *api.Status) *api.StatusRollback { return cmp.Or(s.Rollback, &api.StatusRollback{}) }
 

@@ -40,9 +40,6 @@ func Undoes(s *api.Status) bool {
 // roll back by naming it with --to.
 func Further(s *api.Status) bool { return RollbackOf(s).Further }
 
-// TargetTooOld reports whether the rollback target cannot read the shared data of a fleet.
-func TargetTooOld(s *api.Status) bool { return tooOld(s, Target(s)) }
-
 // Reversible reports whether the member m, which is being upgraded, can still roll back on its own machine,
 // automatically or with the put-back command. An irreversible data migration (NoWayBack) rules that out.
 func Reversible(s *api.Status, m api.StatusMember) bool {

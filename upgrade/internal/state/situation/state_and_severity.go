@@ -334,9 +334,6 @@ func NeedsIntervention(s *api.Status) bool {
 	return s.ObservedAt.Sub(s.Waiting.Since) >= MinStartTime
 }
 
-// TimeLeft estimates the remaining duration of the run, or returns 0 if it cannot.
-func TimeLeft(s *api.Status) time.Duration { return at(s, s.ObservedAt).timeLeft() }
-
 // timeLeft estimates the remaining duration of the run. It returns 0 unless the run is making progress.
 func (m *moment) timeLeft() time.Duration {
 	status := &m.Status

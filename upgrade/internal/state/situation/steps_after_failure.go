@@ -20,6 +20,12 @@ func (p *plan) afterFailure() {
 	// The commands are alternatives, with the most promising first.
 	p.fixCause(advice)
 
+	// An upgrade starts only on servers that are ready. A new release may be what fixes them, but a retry is not.
+	unready := p.notServing(reasons.ServerNotReady)
+	if canRetry && ways.includes(Retry|RetrySame) && !IsRollback(run) && len(unready) > 0 && len(p.steps) == 0 {
+		p.add("before a retry, make the readiness check of " + names(unready) + " pass")
+	}
+
 	// A plain retry continues the run once the cause is fixed.
 	if canRetry && ways.includes(Retry) {
 		p.add("continue the "+Kind(run), slices.Concat(retryWords, repeatedFlags(status, nil))...)
@@ -65,7 +71,9 @@ func (p *plan) hasRollbackStep() bool {
 // retryCommand returns the command that retries the failed run, with the flags that the recoveries in ways need.
 func retryCommand(s *api.Status, ways Recovery) []string {
 	command := []string{"retry"}
-	if !ways.includes(RetrySame) {
+
+	// The binary may also have failed before this run, whose operator has accepted that.
+	if !ways.includes(RetrySame) && !slices.Contains(s.Run.Overrides, failedBefore) {
 		return command
 	}
 

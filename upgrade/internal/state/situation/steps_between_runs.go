@@ -37,7 +37,7 @@ func (p *plan) betweenRuns() {
 		p.whileStaged()
 	case lostRollback(status) != "":
 		p.rollback()
-		p.add("install a fixed release", p.installCommand()...)
+		p.installFix()
 	case runFailed(status) && p.Run != nil && Result(status) != StateCancelled:
 		// The run has really failed. A cancelled run has the same status, but takes the default case.
 		if failsForData(status) {

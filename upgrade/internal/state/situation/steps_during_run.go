@@ -84,9 +84,7 @@ func (p *plan) replaceOrStopRun() {
 	status := &p.Status
 
 	p.offerRetryDuringRun()
-	if RollbackCancels(status) && p.rollbackAdvisable() {
-		p.addRollback(Target(status), step("cancel and roll back to "+Target(status), RollbackCommand(status)...))
-	}
+	p.cancelAndRollBack()
 
 	// A member that is out of resources may be unable to record a cancellation.
 	if waitsFor(status, reasons.OutOfResources) {
