@@ -221,7 +221,7 @@ func (f *fleetSim) checkEnd(old, now runstate.Run) {
 		}
 	case tracking.Failed:
 		f.seen["failed: "+now.Reason]++
-		if !f.mayFail(old, now) {
+		if !f.replaced && !f.mayFail(old, now) { // a follower may cancel
 			f.violate("F4: the run has failed for %s: %s", now.Reason, now.FinalState)
 		}
 	}

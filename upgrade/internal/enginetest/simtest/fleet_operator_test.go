@@ -32,6 +32,7 @@ type fleetOperator struct {
 	pauseAfter int       // PauseAfter for each start
 	before     string    // the recorded run when work on the current goal began
 	busy       bool      // a request is under way
+	replaced   bool      // a follower gives the commands instead
 	rests      time.Time // the operator waits until then
 }
 
@@ -64,7 +65,7 @@ func (f *fleetSim) nextGoal() {
 // operate sends the operator's next command, if any, to some member.
 func (f *fleetSim) operate() {
 	up := f.serversWhere((*server).answers)
-	if f.busy || len(up) == 0 || time.Now().Before(f.rests) {
+	if f.busy || f.replaced || len(up) == 0 || time.Now().Before(f.rests) {
 		return
 	}
 	verb := f.wanted()

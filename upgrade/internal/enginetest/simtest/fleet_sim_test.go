@@ -153,10 +153,12 @@ func (f *fleetSim) play() {
 		f.locked(func() {
 			f.injectFault()
 			f.operate()
-			if time.Since(f.log.begin) > fleetHorizon {
+			if time.Since(f.log.begin) > fleetHorizon && !f.replaced {
 				f.violate("the operator is not done with %q after %v: run %s is %q", f.goals, fleetHorizon, f.run.ID, f.run.Status)
 			}
-			pause, done = f.between(time.Second, 4*time.Second), f.violation != nil || len(f.goals) == 0 && f.activeFaults == 0
+			pause = f.between(time.Second, 4*time.Second)
+			operatorIsDone := len(f.goals) == 0 && f.activeFaults == 0 && !f.replaced
+			done = f.violation != nil || f.over || operatorIsDone
 		})
 		select {
 		case <-f.moved:
@@ -175,7 +177,7 @@ func (f *fleetSim) play() {
 		synctest.Wait()
 		f.locked(func() {
 			f.operate()
-			if unsettled = nil; f.violation == nil {
+			if unsettled = nil; f.violation == nil && !f.over && !f.replaced {
 				unsettled = f.settled()
 			}
 		})

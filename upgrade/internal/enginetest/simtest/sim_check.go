@@ -257,7 +257,8 @@ func (w *world) swapped(ctx context.Context, p *process, key string, value []byt
 			return
 		}
 		w.log.add(p.name, "plan %s for run %s", plan.ID, plan.Run)
-		same := plan // the plan may change only in the members that an operator excludes
+		same := plan // the plan may change only in the members that an operator excludes, and the outage for that
+		same.Rules.AllowOutage = w.plan.Rules.AllowOutage
 		same.Forgotten = w.plan.Forgotten
 		if w.run.Status == tracking.Working && w.plan.Run == w.run.ID && !reflect.DeepEqual(same, w.plan) {
 			w.violate("12: %s replaces the plan %s of run %s, which works, by %s", p.name, w.plan.ID, w.run.ID, plan.ID)

@@ -33,6 +33,8 @@ type driver struct {
 	staging   string
 	stagingAt time.Time
 
+	mayNameTarget bool // an operator may request a rollback with --to
+
 	calm             bool
 	calmAt           time.Time // when fault injection ended
 	deadline         time.Time // the time by which the next progress is due

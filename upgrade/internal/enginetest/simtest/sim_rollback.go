@@ -65,6 +65,17 @@ func (w *world) checkRollbackTarget(now runstate.Run) {
 	w.violate("18: run %s goes back to %s, and nothing else has run on all members", now.ID, now.Archive.Version)
 }
 
+// finishesOrUndoesRollback reports whether the rollback now finishes the abandoned rollback old, or returns by name
+// to the version that old has left.
+func (w *world) finishesOrUndoesRollback(old, now runstate.Run) bool {
+	if old.Kind != tracking.KindRollback {
+		return false
+	}
+	finishes := now.Archive.Version == old.Archive.Version && old.Reason != ""
+	undoes := now.Archive.Version == old.From && w.mayNameTarget
+	return finishes || undoes
+}
+
 // lackOnlyNewcomers reports whether every member without version has never had it installed, as is the case for members
 // that joined with an older version. If so, version still counts as the cluster's current one when a rollback target is
 // checked.
@@ -84,6 +95,9 @@ func (w *world) checkPendingRollback(now runstate.Run) {
 	if n := len(w.ran); n > 1 && last == now.Archive.Version && !slices.Contains(now.Ran, last) {
 		// All have the new version, but no run has finished with it, so a member may still be on trial.
 		last = w.ran[n-2]
+	}
+	if n := len(w.ran); n > 1 && last == w.ran[n-1] && slices.Contains(now.Rejected, last) {
+		last = w.ran[n-2] // a rollback has begun to leave the last version
 	}
 	if now.Back.To != last {
 		w.violate("18: run %s is to be followed by a rollback to %s, and %s ran on all members last: %v", now.ID, now.Back.To, last, w.ran)

@@ -83,7 +83,7 @@ func (w *world) checkSwap(p *process, old, now runstate.Run) {
 			w.checkFollowingRollback(old, now)
 		} else if now.Kind == tracking.KindRollback && p.writer == "" {
 			w.checkRollbackOnReturn(p, old, now)
-		} else if now.Kind == tracking.KindRollback && now.RetryOf == "" {
+		} else if now.Kind == tracking.KindRollback && now.RetryOf == "" && !w.finishesOrUndoesRollback(old, now) {
 			w.checkRollbackTarget(now)
 		}
 		return
