@@ -51,6 +51,24 @@ func (o *Orchestrator) withoutOlderLibraries(rollback api.StatusRollback) api.St
 	return rollback
 }
 
+// failedTargets returns the targets of rollback that have failed on a member which would have to restore them. answers
+// holds the reports of the other members.
+func (o *Orchestrator) failedTargets(rollback *api.StatusRollback, answers map[string]peerapi.Report) []string {
+	reports := append(slices.Collect(maps.Values(answers)), o.localReport())
+
+	var failed []string
+	for _, target := range append([]string{rollback.To}, rollback.ByName...) {
+		blames := func(r peerapi.Report) bool {
+			excused := r.Setback.Excused && r.Setback.Version == target
+			return r.Version != target && slices.Contains(r.Failed, target) && !excused
+		}
+		if slices.ContainsFunc(reports, blames) {
+			failed = append(failed, target)
+		}
+	}
+	return failed
+}
+
 // currentStatus builds the status from the record. It waits for as long as the store does.
 func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	view, err := o.observe(ctx)
@@ -63,6 +81,7 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 
 	rollback := o.withoutOlderLibraries(view.PossibleRollback())
 	rollback.Forward = view.LeadsForward(rollback.To)
+	rollback.FailedBefore = o.failedTargets(&rollback, poll.reports)
 	status.Rollback = &rollback
 
 	status.Feed = o.feed.Status(ctx, &view, poll.reports)

@@ -193,6 +193,10 @@ type StatusRollback struct {
 	// Incomplete lists the versions in ByName that some member cannot restore, so that it would have to be excluded.
 	Incomplete []string `json:"incomplete,omitempty"`
 
+	// FailedBefore lists the versions in To and ByName that have failed a trial on some member. A rollback to one of
+	// them must skip the check "failed-before", unless it restores the data.
+	FailedBefore []string `json:"failed_before,omitempty"`
+
 	// LastGood is the kept version that ran before a release which was replaced under its alarm, or "".
 	LastGood string `json:"last_good,omitempty"`
 

@@ -1397,6 +1397,7 @@ components:
             forward: { type: boolean, description: "The version is newer than what runs; a rollback must name it" }
             by_name: { type: array, items: { type: string }, description: Kept versions that a rollback goes to only with to }
             incomplete: { type: array, items: { type: string }, description: Those of by_name that some member cannot restore }
+            failed_before: { type: array, items: { type: string }, description: The targets that have failed a trial on some member }
             last_good: { type: string, description: The kept version from before a release that was replaced under its alarm }
             unhealthy: { type: string, description: The last version that was replaced under its alarm }
         situation:

@@ -126,6 +126,12 @@ func rollbackScenes() []adviceScene {
 				d.inject(failsRestart, "m2", "")
 				d.exits(CodeFailed, "retry --skip-check failed-before --watch")
 			}},
+		{name: "dismissed rollback whose target has failed", on: standalone, advice: "rollback --skip-check failed-before",
+			enter: func(d *drill) {
+				despite(func(d *drill) { d.inject(failsReady, "", "1.0.0") })(d)
+				d.clearFaults()
+				d.exits(CodeOK, "unstage")
+			}},
 		{name: "rolled back", advice: "commit",
 			enter: despite(func(*drill) {})},
 		{reason: reasons.NoPrevious, code: CodeFailed, advice: "FILE; retry --forget m3; unstage",

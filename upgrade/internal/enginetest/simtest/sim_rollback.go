@@ -96,7 +96,8 @@ func (w *world) checkPendingRollback(now runstate.Run) {
 		// All have the new version, but no run has finished with it, so a member may still be on trial.
 		last = w.ran[n-2]
 	}
-	if n := len(w.ran); n > 1 && last == w.ran[n-1] && slices.Contains(now.Rejected, last) {
+	left := last != now.Archive.Version && slices.Contains(now.Rejected, last)
+	if n := len(w.ran); n > 1 && last == w.ran[n-1] && left {
 		last = w.ran[n-2] // a rollback has begun to leave the last version
 	}
 	if now.Back.To != last {

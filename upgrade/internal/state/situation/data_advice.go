@@ -58,7 +58,7 @@ func (v dataVerdict) withCopy(rollback Step) Step {
 	return step(text, append(slices.Clone(rollback.Command), "--restore-data")...)
 }
 
-// addRollback adds rollback, a step that restores version, in the forms that the members' data permit.
+// addRollback adds rollback, a step that restores version, in the forms that the members and their data permit.
 func (p *plan) addRollback(version string, rollback Step) {
 	data := judgeData(&p.Status, version)
 
@@ -72,6 +72,10 @@ func (p *plan) addRollback(version string, rollback Step) {
 		}
 	}
 
+	if slices.Contains(RollbackOf(&p.Status).FailedBefore, version) {
+		rollback.Text += ", although it has failed before"
+		rollback.Command = append(rollback.Command, "--skip-check", failedBefore)
+	}
 	if data.unvouched {
 		rollback.Text += ", if you know that it can read the data"
 		if !slices.Contains(rollback.Command, api.CheckDataReadable) {
