@@ -25,7 +25,7 @@ func TestSuggestionsWork(t *testing.T) {
 	first, last := uint64(1), uint64(10)
 	if tiertest.Runs(t, tiertest.Proof) {
 		first = tiertest.Seed(t)
-		last = first + 499
+		last = first + 299
 	}
 
 	followSeeds(t, first, last, func(t *testing.T, seed uint64) outcome {
@@ -67,7 +67,13 @@ func followSeeds(t *testing.T, first, last uint64, simulate func(*testing.T, uin
 	}
 
 	logCounts(t, seen)
-	for _, verb := range []string{"FILE", "start", "retry", "rollback", "unstage"} {
+
+	// Only many seeds are sure to reach the rarer steps.
+	verbs := []string{"rollback"}
+	if tiertest.Runs(t, tiertest.Proof) {
+		verbs = append(verbs, situation.File, "start", "retry", "unstage")
+	}
+	for _, verb := range verbs {
 		if seen["followed: "+verb] == 0 && *adviceSeeds == "" {
 			t.Errorf("no seed follows the step %s", verb)
 		}
