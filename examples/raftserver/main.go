@@ -4,7 +4,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -67,7 +66,7 @@ func versionCommand() *cobra.Command {
 func upgradeCommand() *cobra.Command { return upgradecmd.New(commandConfig()) }
 
 // commandConfig returns the configuration of "raftkvd upgrade" and "raftkvd members". They read the members' URLs and
-// the credentials from a member's data directory: $RAFTKVD_DATA, or ./raftkvd-data.
+// the credentials from a member's data directory.
 func commandConfig() upgradecmd.Config {
 	endpoints := web.Endpoints(dataDir())
 	if endpoints == nil {
@@ -82,4 +81,4 @@ func commandConfig() upgradecmd.Config {
 	}
 }
 
-func dataDir() string { return cmp.Or(os.Getenv("RAFTKVD_DATA"), "raftkvd-data") }
+func dataDir() string { return web.DataDir("RAFTKVD_DATA", "raftkvd-data") }

@@ -341,7 +341,7 @@ func (n *runbookCluster) dies() {
 		return strings.Contains(out, "  output of") && strings.Contains(out, "3 of 3 members are serving")
 	})
 	_, failed, _ := strings.Cut(out, "has failed on ")
-	failed, _, _ = strings.Cut(failed, ":")
+	failed, _, _ = strings.Cut(failed, " ")
 	n.shows("dies", asM2(failed, out), 1, "raftkvd ", "Next:")
 	n.archive(2, faults.None)
 	n.up(3)
@@ -390,7 +390,7 @@ func (n *runbookCluster) diesLater() {
 		n.Errorf("while it answers:\n%s", out)
 	}
 	n.signal("m3", syscall.SIGSTOP)
-	out := n.atTerminal("m3", "./raftkvd upgrade status", upgradecmd.CodeUnknown)
+	out := n.atTerminal(".", "m3/raftkvd upgrade status", upgradecmd.CodeUnknown) // from another directory
 	n.shows("from-journal", out, 3, "✗", "put-back")
 	out = n.atTerminal("m3", "./.raftkvd.previous upgrade put-back", 0)
 	if !strings.Contains(out, "does not check quorum") {

@@ -1,19 +1,16 @@
 package main
 
 import (
-	"cmp"
-	"os"
-
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-func dataDir() string { return cmp.Or(os.Getenv("KVD_DATA"), "kvd-data") }
+func dataDir() string { return web.DataDir("KVD_DATA", "kvd-data") }
 
 // upgradeCommand returns "kvd upgrade": the library's commands with kvd's own login. They read the URL and the
-// credentials from the server's data directory ($KVD_DATA, or ./kvd-data), unless --endpoint and --token-file override
+// credentials from the server's data directory (see dataDir), unless --endpoint and --token-file override
 // them.
 func upgradeCommand() *cobra.Command {
 	data := dataDir()

@@ -104,6 +104,22 @@ func trustTransport(dir, ca string, base *http.Transport) http.RoundTripper {
 	return t
 }
 
+// DataDir returns the data directory in which commands find their server: the one in the environment variable, or else
+// the directory name in the working directory, or else that next to the binary.
+func DataDir(variable, name string) string {
+	if dir := os.Getenv(variable); dir != "" {
+		return dir
+	}
+
+	binary, _ := os.Executable()
+	for _, dir := range []string{name, filepath.Join(filepath.Dir(binary), name)} {
+		if _, err := os.Stat(dir); err == nil {
+			return dir
+		}
+	}
+	return name
+}
+
 // Connect returns the Connect hook of the upgrade commands. Unless a token is given, it logs in as the first user in
 // the data directory dir. variable is the environment variable that sets dir, for error messages.
 func Connect(dir, variable string) func(context.Context, upgradecmd.Target) (httpapi.ClientConfig, error) {

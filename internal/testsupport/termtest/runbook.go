@@ -72,7 +72,7 @@ func isWrapped(line, next string) bool {
 func maskVolatile(screen string) string {
 	volatile := regexp.MustCompile(`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d(:\d\dZ?)?|\b(\d+m )?[\d.]+m?s\b|[\d.]+ [kMG]?B\b|` +
 		`process \d+|\(\d+\)|run [0-9A-Z]{4,}|plan [0-9a-f]+|\b[0-9a-f]{6}\.\.[0-9a-f]{4}|\b[0-9A-F]{16}\b|\bm\d\b`)
-	screen = regexp.MustCompile(`(?s)\n    \| .*?(\n  [a-z]+  |$)`).ReplaceAllString(screen, " | $1")
+	screen = regexp.MustCompile(`(?s)\n    \| .*?(\n  [a-z]+  |\nNext:|$)`).ReplaceAllString(screen, " | $1")
 	screen = strings.ReplaceAll(strings.Join(strings.Fields(screen), " "), " (leader)", "")
 	return volatile.ReplaceAllString(screen, "#")
 }
