@@ -80,6 +80,10 @@ func (s *session) reportSlowServer(server, next string) {
 	if next != "" {
 		text += "; asking " + term.Clean(next) + " too"
 	}
+	if s.showsStale() && s.out.TTY { // the status must begin with its answer
+		s.reporter.Doing(text)
+		return
+	}
 	s.reporter.Aside(func() { _, _ = io.WriteString(s.err, text+"\n") })
 }
 

@@ -27,7 +27,7 @@ func TestSilentMemberIsNamed(t *testing.T) {
 		}
 	}
 	r := run(t, setup{script: "cluster-finished", width: 100, change: m1Hangs, args: []string{"upgrade", "status"}})
-	if got := r.screen.Text(); !strings.HasPrefix(got, line) || r.code != CodeOK {
+	if got := r.screen.Text(); !strings.HasPrefix(got, "✓ provd") || r.code != CodeOK {
 		t.Errorf("on a terminal, exit code %d:\n%s", r.code, got)
 	}
 }

@@ -201,7 +201,7 @@ func (m *Monitor) describeFailedStart(bake journal.Bake) string {
 		bake.Version, m.c.Self, bake.Barred)
 
 	if m.c.Started.Journal.Now().RefusedBy == restored {
-		return text + "; run status for the next steps"
+		return text
 	}
 	return text + "; if a changed setting keeps " + restored + " from starting, undo the change and run rollback"
 }

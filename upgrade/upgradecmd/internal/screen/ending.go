@@ -79,7 +79,7 @@ func alarmFigures(v term.View, s *api.Status) []string {
 	if !failedByCanary(s) && !hasAlarm(s) {
 		return nil
 	}
-	if evidence := s.Analysis.Evidence; situation.HasTraffic(evidence) && !evidence.Final {
+	if evidence := s.Analysis.Evidence; evidence.After.Requests > 0 && !evidence.Final {
 		return Row(v, "seen", situation.Comparison(evidence))
 	}
 	return nil

@@ -76,14 +76,6 @@ func NamesOf(s *api.Status, ids []string, between string) string {
 	return strings.Join(ids, between)
 }
 
-// sentenceOf lists ids as "a, b and c". In a large cluster, it names the first few and counts the rest.
-func sentenceOf(s *api.Status, ids []string) string {
-	if situation.Large(s) {
-		return Abridged(ids)
-	}
-	return AndList(ids)
-}
-
 // CountOf joins ids with spaces. In a large cluster, it only counts them, as in "997 members".
 func CountOf(s *api.Status, ids []string) string {
 	if situation.Large(s) && len(ids) > 1 {

@@ -170,8 +170,8 @@ func noteBlocks(v term.View, s *api.Status, all bool) [][]string {
 		blocks = append(blocks, dataFileLines(v, s))
 	}
 	blocks = append(blocks, bakeLines(v, s))
-	if !failedByCanary(s) && !hasAlarm(s) { // the findings have any other verdict
-		blocks = append(blocks, canaryEndingLines(v, s))
+	if s.Analysis != nil && !failedByCanary(s) && !hasAlarm(s) { // the findings have any other verdict
+		blocks = append(blocks, verdictLines(v, s))
 	}
 	if s.Run != nil && s.Run.Note.Reason != "" {
 		blocks = append(blocks, runLines(v, s))
