@@ -12,11 +12,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// statusETag returns the ETag of doc. It is weak, because documents of one revision differ in their timestamps. The
+// statusETag returns the ETag of status. It is weak, because documents of one revision differ in their timestamps. The
 // record is shared, so members that agree on each other's health return the same tag.
-func statusETag(doc *situation.Document) string {
-	status := &doc.Status
-	state := doc.Situation.State
+func statusETag(status *api.Status) string {
+	state := status.Situation.State
 	wait := localWait(status)
 
 	// These conditions come without a new revision, so the tag must name them.
@@ -29,18 +28,18 @@ func statusETag(doc *situation.Document) string {
 	case state == situation.StateStalled, state == situation.StateUnavailable:
 		condition = "-" + string(state)
 	}
-	return fmt.Sprintf(`W/"status-%d%s%s%s"`, status.Revision, condition, analysisTag(status), healthTag(doc))
+	return fmt.Sprintf(`W/"status-%d%s%s%s"`, status.Revision, condition, analysisTag(status), healthTag(status))
 }
 
 // healthTag returns an ETag suffix for the members' health and the findings, which change without a new revision. It
 // leaves out all texts, since those may contain durations.
-func healthTag(doc *situation.Document) string {
+func healthTag(s *api.Status) string {
 	digest := sha256.New()
-	for i := range doc.Members {
-		member := &doc.Members[i]
+	for i := range s.Members {
+		member := &s.Members[i]
 		fmt.Fprintln(digest, member.ID, member.Healthy, member.NotServing, member.Version)
 	}
-	for _, finding := range doc.Situation.Findings {
+	for _, finding := range s.Situation.Findings {
 		fmt.Fprintln(digest, finding.Topic, finding.Severity)
 	}
 	return "-" + hex.EncodeToString(digest.Sum(nil)[:6])

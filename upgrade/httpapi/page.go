@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi/internal/page"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
 const pagePath = "system/upgrade/"
@@ -96,16 +96,16 @@ func (h *Handler) handleCORS(w http.ResponseWriter, r *http.Request) (answered b
 
 // A statusResponse is the status plus the caller's permitted actions, so that the page can hide the other buttons.
 type statusResponse struct {
-	situation.Document
+	api.Status
 	May []string `json:"may,omitzero"` // the verbs of Status.Actions, and rollback-now
 
 	// ETagCoversHealth tells the page that an unchanged ETag spares it a full read. Version 0.7.0 lacks it.
 	ETagCoversHealth bool `json:"etag_covers_health,omitzero"`
 }
 
-// statusResponseOf returns the response with doc for a caller who may use verbs, which is nil without the page.
-func statusResponseOf(doc *situation.Document, verbs []string) statusResponse {
-	return statusResponse{Document: *doc, May: verbs, ETagCoversHealth: verbs != nil}
+// statusResponseOf returns the response with status for a caller who may use verbs, which is nil without the page.
+func statusResponseOf(status *api.Status, verbs []string) statusResponse {
+	return statusResponse{Status: *status, May: verbs, ETagCoversHealth: verbs != nil}
 }
 
 // permittedVerbs returns the actions that the caller of r may perform, or nil if the status page is disabled. mayRun is

@@ -59,11 +59,11 @@ func (h *Handler) statusView(r *http.Request) view {
 			return reply{}, "", err
 		}
 
-		doc := situation.Document{Status: status, Situation: situation.Of(&status, status.ObservedAt)}
+		status.Situation = new(situation.Of(&status, status.ObservedAt))
 		if err != nil { // the error response includes the stale status
-			return reply{}, "", &staleError{err, statusResponseOf(&doc, verbs)}
+			return reply{}, "", &staleError{err, statusResponseOf(&status, verbs)}
 		}
-		return jsonReply(http.StatusOK, statusResponseOf(&doc, verbs)), statusETag(&doc), nil
+		return jsonReply(http.StatusOK, statusResponseOf(&status, verbs)), statusETag(&status), nil
 	}
 }
 

@@ -40,12 +40,13 @@ func TestReadOnlyCallersSeeNoErrorText(t *testing.T) {
 			Download: &api.FeedDownload{Failed: wait}},
 		Members: []api.StatusMember{{ID: "m1", Message: &text, Behind: text, Silent: text, Bake: &api.StatusBake{Alarm: text},
 			Data: &api.StatusData{Path: text, Outcome: "replaced", Text: text, Rest: text, Copies: files, Aside: files}}}})
+	status.Situation = new(situation.Of(&status, time.Now()))
 	failed, _ := redactRun(runstate.Run{Status: "failed", Reason: reason, FinalState: text, LastState: text, Log: log}).Profile()
 	working, _ := redactRun(runstate.Run{Status: "working", Turns: []tracking.Turn{{Text: text, Waiting: wait}}}).Profile()
 	h := &Handler{c: Config{Authorize: func(*http.Request, Right) error { return errors.New("read-only") }}}
 	refused := func(err error) Error { return encodeError("system", "upgrade", h.errorFor(nil, err)) }
 	for want, seen := range map[string]any{
-		"the new binary is not ready": situation.Document{Status: status, Situation: situation.Of(&status, time.Now())},
+		"the new binary is not ready": status,
 		"was rolled back":             failed,
 		"is not ready":                working,
 		"PutBack": edited([]tracking.Ending{{Reason: reason, Text: text, Cut: cut,

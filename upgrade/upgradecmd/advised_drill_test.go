@@ -176,7 +176,7 @@ func (d *drill) prints(line, want string) {
 }
 
 // document returns the output of the status command, which must fail exactly if that is critical or stale.
-func (d *drill) document() (doc situation.Document) {
+func (d *drill) document() (doc api.Status) {
 	d.Helper()
 	r := d.try("status -o json")
 	d.must(json.Unmarshal([]byte(r.out.String()), &doc))

@@ -98,7 +98,7 @@ func restScenes() []adviceScene {
 				d.cluster.Sim.SetHealthy("m2", false) // the membership notices the return of m2 late
 				time.AfterFunc(2*time.Second, func() { d.cluster.Sim.SetHealthy("m2", true) })
 				doc, k := d.document(), d.check(api.CheckMembers)
-				if len(situation.Down(&doc.Status)) > 0 || k.Result != api.Pass {
+				if len(situation.Down(&doc)) > 0 || k.Result != api.Pass {
 					d.Errorf("m2 is back; the status has %+v, and the check %+v", doc.Situation.Serving, k)
 				}
 				d.exits(CodeOK, "", d.release(d.next))

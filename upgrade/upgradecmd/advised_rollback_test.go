@@ -32,7 +32,7 @@ func irreversibleScenes() []adviceScene {
 			d.Errorf("the record advises a retry: %s", *end)
 		}
 		d.refusal("rollback --now", reasons.DataNotReadable)
-		if now := d.document().Status; now.Status != before.Status.Status || situation.Cancelling(&now) {
+		if now := d.document(); now.Status != before.Status || situation.Cancelling(&now) {
 			d.Errorf("the refused rollback has changed the run:\n%s", d.try("status").text())
 		}
 	}

@@ -92,16 +92,16 @@ func (d *drill) enter(s adviceScene) (api.Status, []situation.Step) {
 	if s.refused != "" {
 		verb, _, _ := strings.Cut(s.refused, " ")
 		excluded := strings.Split(s.refused, " --forget ")[1:]
-		steps = []situation.Step{situation.AfterRefusal(doc.Status, verb, d.refusal(s.refused, s.reason), excluded...)}
+		steps = []situation.Step{situation.AfterRefusal(doc, verb, d.refusal(s.refused, s.reason), excluded...)}
 	}
-	if got := adviceOf(steps); got != s.advice || shown && !showsReason(doc.Status, s.reason) {
+	if got := adviceOf(steps); got != s.advice || shown && !showsReason(doc, s.reason) {
 		d.Fatalf("the advice is %q, want %q for %s\n%s", got, s.advice, s.reason, d.try("status").text())
 	}
 	d.exits(s.code, "status --exit-code")
 	if s.on == standalone {
-		d.speaksOfOneServer(&doc.Situation)
+		d.speaksOfOneServer(doc.Situation)
 	}
-	return doc.Status, steps
+	return doc, steps
 }
 
 // speaksOfOneServer fails the test if the situation of a standalone server speaks of members.

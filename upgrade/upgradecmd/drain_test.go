@@ -160,7 +160,7 @@ func TestDrainCommand(t *testing.T) {
 		d.begin("1.1.0")
 
 		d.ends(d.launch(d, "drain m2"), CodeOK, "is in progress", "still under observation")
-		if s := d.document().Status; !situation.Finished(&s) {
+		if s := d.document(); !situation.Finished(&s) {
 			t.Errorf("the run is %s", s.Status)
 		}
 	})

@@ -59,12 +59,6 @@ func rank(s Severity) int {
 	return 0
 }
 
-// A Document is a status with its meaning, as the API and the commands write it in JSON.
-type Document struct {
-	api.Status
-	Situation Situation `json:"situation"`
-}
-
 // A moment is a status at the time at which it is judged.
 type moment struct {
 	api.Status
@@ -149,6 +143,14 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 	}
 	result.Findings = append(result.Findings, m.findings()...)
 	slices.SortStableFunc(result.Findings, func(a, b Finding) int { return rank(b.Severity) - rank(a.Severity) })
+
+	// An excluded member has no finding of its own, but its absence must not look like health.
+	atRest := !Working(s) && !Restarts(s) && rank(result.Findings[0].Severity) < rank(Warning)
+	if id == "" && atRest && result.Serving.Count < result.Serving.Total {
+		result.Findings = slices.Insert(result.Findings, 0, Finding{
+			Topic: TopicServing, Severity: Warning, Headline: "Not all members are serving", Detail: result.Serving.Why,
+		})
+	}
 
 	worst := result.Findings[0] // there is always a finding about the run
 	result.Severity = worst.Severity

@@ -291,3 +291,15 @@ func TestRollbackWarnsOfAnUnreadyTarget(t *testing.T) {
 		t.Errorf("got the warnings %q, want one", got)
 	}
 }
+
+// The absence of a member that a run has excluded is a warning, and changes no exit code.
+func TestExcludedMemberIsMissed(t *testing.T) {
+	status := upgraded(3)
+	status.Run.Forgotten = []string{"m3"}
+	status.Members[2] = api.StatusMember{ID: "m3", State: "skipped", NotServing: "MemberUnhealthy"}
+
+	want := summary{state: StateOK, severity: Warning, topic: TopicServing}
+	if got := summarize(Of(&status, status.ObservedAt)); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -120,7 +121,7 @@ func (s *scene) install(version string, flags ...string) {
 // advice returns the commands that the status command suggests, in their order.
 func (s *scene) advice() (commands []string) {
 	s.t.Helper()
-	var d situation.Document
+	var d api.Status
 	if err := json.Unmarshal([]byte(s.run("status -o json").output), &d); err != nil {
 		s.t.Fatal(err)
 	}
