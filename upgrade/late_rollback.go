@@ -1,6 +1,8 @@
 package upgrade
 
 import (
+	"slices"
+
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -33,15 +35,24 @@ func (o *Orchestrator) ownDrift(v *decide.View) string {
 	if bake := o.bake.Status(); dismissed(v, bake, o.ownSetback()) && bake.Version == expected {
 		return ""
 	}
+
+	// An operator's put-back has no alarm to dismiss, so the removal of the run is enough.
+	own := o.localReport()
+	byOperator := slices.Contains(own.Failed, expected) && own.Setback.Version != expected
+	if byOperator && v.Run.Status == tracking.None {
+		return ""
+	}
 	return expected
 }
 
-// omitDismissedRollback removes the traces of a dismissed local rollback from member, whose polled report is report.
-func (o *Orchestrator) omitDismissedRollback(v *decide.View, member *StatusMember, report peerapi.Report) {
+// addLocalRollback notes in member, whose polled report is report, that a local rollback explains its drift. It removes
+// the traces of one that was dismissed.
+func (o *Orchestrator) addLocalRollback(v *decide.View, member *StatusMember, report peerapi.Report) {
 	if member.ID == o.self {
-		report = o.ownSetback()
+		report = o.localReport()
 		member.Expected = o.ownDrift(v)
 	}
+	member.ExpectedFailed = member.Expected != "" && slices.Contains(report.Failed, member.Expected)
 
 	// The alarm explains why a member differs from the others, for as long as it does.
 	if member.Expected == "" && dismissed(v, member.Bake, report) {

@@ -39,7 +39,7 @@ func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, 
 	}
 
 	o.addDataAndObservation(v, &member, &report)
-	o.omitDismissedRollback(v, &member, report)
+	o.addLocalRollback(v, &member, report)
 
 	// The member serves as long as the old process of a hand-over accepts its clients.
 	member.Old = o.old.On(member.ID, v, poll.reports)

@@ -84,6 +84,8 @@ type StatusMember struct {
 	// Expected is the version that the last run installed, if the member runs a different one (drift). It is empty
 	// during a run, and for a member that does not respond.
 	Expected string `json:"expected_version,omitempty"`
+	// ExpectedFailed reports that Expected was rolled back on the member's machine, automatically or by put-back.
+	ExpectedFailed bool `json:"expected_failed,omitempty"`
 	// Behind is the reason why a fleet member has not updated to the fleet's target version automatically.
 	Behind string `json:"behind,omitempty"`
 	// Duplicate reports that several running servers of a fleet have this ID. The other fields describe only one of

@@ -1648,6 +1648,7 @@ components:
         no_answer: { type: string, description: Why it does not answer }
         certificate_until: { type: string, format: date-time, description: "When its certificate ends, if it should have been renewed" }
         expected_version: { type: string, description: "What the last run left, if the member runs another version" }
+        expected_failed: { type: boolean, description: The expected version was rolled back on the member's machine }
         behind: { type: string, description: Why a member of a fleet has not caught up by itself }
         packaged: { type: boolean, description: It allows a restart into the installed file }
         committing_since: { type: string, format: date-time, description: Set while its Committed hook is running }

@@ -134,7 +134,7 @@ func TestStatusOfAReleaseThatCrashesOnTrial(t *testing.T) {
 
 	// Nothing supervises this server, so the suggestion leaves its start to the operator.
 	s.paste(suggestion, upgradecmd.CodeNeedsHands)
-	if next := s.journalSays(s.Path("app"), "app "+previous, "was restored"); !strings.Contains(next, "start the server") {
+	if next := s.journalSays(s.Path("app"), "app "+previous, "was restored"); !strings.HasPrefix(next, "start the server") {
 		t.Errorf("after the rollback, the suggestion is %q", next)
 	}
 	s.startAfter("true")
@@ -156,9 +156,18 @@ func TestStatusOfAReleaseThatCrashesAfterItsTrial(t *testing.T) {
 	s.fault("panic")
 	s.Await("the server has exited", func() bool { return len(s.Processes()) == 0 })
 
-	suggestion := s.journalSays(s.Path("app"), "app "+release+" is not serving", "still observed", "panic: ")
+	suggestion := s.journalSays(s.Path("app"), "app "+release+" is not serving", "installed only recently", "panic: ")
 	s.paste(suggestion, upgradecmd.CodeNeedsHands)
 	s.startAfter("true")
+
+	// Nothing leads back to the release, and the operator can end the warning.
+	again := s.Expect(s.elsewhere(s.Path("app"), "put-back", "--yes"))(upgradecmd.CodeRefused)
+	if !strings.Contains(again, "nothing, if the rollback was what you wanted") {
+		t.Errorf("a second put-back prints:\n%s", again)
+	}
+	s.prints("status --strict", upgradecmd.CodeDrift, release+" was rolled back on its machine", "upgrade unstage")
+	s.prints("unstage", 0)
+	s.prints("status --strict", 0)
 }
 
 // A server that was stopped on purpose, or has never been upgraded, needs a start and no rollback.

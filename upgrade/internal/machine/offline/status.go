@@ -56,7 +56,7 @@ func Status(ctx context.Context, path, product, command string) api.Status {
 		member.Version = start.Version
 	}
 
-	account := addPutBack(ctx, &member, &saved)
+	account, untried := addPutBack(ctx, &member, &saved)
 	if journalErr != nil {
 		account = journalErr.Error()
 	} else if account == "" {
@@ -69,6 +69,9 @@ func Status(ctx context.Context, path, product, command string) api.Status {
 	if mayHaveProcess(ctx, path, command) {
 		wait.Reason = reasons.Unreachable
 		wait.Do = "check its log; if it hangs, restart it"
+	} else if untried { // the errors in the log are those of the release
+		wait.Do = "start the server, unless its supervisor does"
+		member.Output = nil
 	}
 	return api.Status{
 		Schema:      api.StatusSchema,
@@ -95,8 +98,8 @@ func mayHaveProcess(ctx context.Context, path, command string) bool {
 }
 
 // addPutBack adds to member what put-back would do. It returns the account of a trial or a rollback that is in progress,
-// or else "".
-func addPutBack(ctx context.Context, member *api.StatusMember, saved *journal.Journal) string {
+// or else "". untried reports that the previous binary is restored, and has not been started yet.
+func addPutBack(ctx context.Context, member *api.StatusMember, saved *journal.Journal) (account string, untried bool) {
 	plan, err := putback.Look(ctx, member.ProgramPath, "", false)
 	obstacle, _ := errors.AsType[*putback.Obstacle](err)
 	if obstacle != nil && obstacle.Reason == putback.Unvouched {
@@ -107,17 +110,17 @@ func addPutBack(ctx context.Context, member *api.StatusMember, saved *journal.Jo
 	if err != nil {
 		installed := saved.Phase != journal.PhaseClaimed && !saved.Idle()
 		if obstacle == nil || !installed {
-			return ""
+			return "", false
 		}
 		member.Version = saved.NewVersion
 		member.OnTrial = true
-		return obstacle.Why
+		return obstacle.Why, false
 	}
 	defer plan.Close()
 
 	if plan.RolledBack {
 		member.Version = plan.To
-		return describeRestored(plan.To, plan.From, saved.Why)
+		return describeRestored(plan.To, plan.From, saved.Why), true
 	}
 
 	member.Version = plan.From
@@ -126,10 +129,10 @@ func addPutBack(ctx context.Context, member *api.StatusMember, saved *journal.Jo
 		member.Data = &api.StatusData{Copies: []api.DataFile{*plan.Copy}}
 	}
 	if plan.Accepted {
-		return ""
+		return "", false
 	}
 	member.OnTrial = true
-	return describeTrial(saved)
+	return describeTrial(saved), false
 }
 
 // describeTrial says how far the trial in saved has come, and what ends it.
@@ -140,8 +143,8 @@ func describeTrial(saved *journal.Journal) string {
 	case saved.Guard == nil || !saved.TrialCanFail():
 		return saved.NewVersion + " is on trial, and will not be rolled back automatically"
 	}
-	return fmt.Sprintf("%s is on trial (starts so far: %d). It is rolled back to %s after %d failed starts at most, "+
-		"or if it is not ready within %s", saved.NewVersion, saved.Starts, saved.OldVersion, saved.Guard.Limit,
+	return fmt.Sprintf("%s is on trial (starts so far: %d). If it keeps being started, it is rolled back to %s after %d "+
+		"failed starts at most, or once a start has taken %s", saved.NewVersion, saved.Starts, saved.OldVersion, saved.Guard.Limit,
 		humanize.Span(saved.Guard.Confirm.Round(time.Second)))
 }
 
@@ -164,7 +167,7 @@ func addObservation(member *api.StatusMember, saved *journal.Journal) string {
 	}
 
 	member.Observation = &api.StatusBake{Version: bake.Version, Crashes: bake.Crashes}
-	account := bake.Version + " is still observed after its upgrade"
+	account := bake.Version + " was installed only recently"
 	if bake.Crashes > 0 {
 		account += ", and has had " + humanize.Count(bake.Crashes, "crash", "crashes") + " before"
 	}

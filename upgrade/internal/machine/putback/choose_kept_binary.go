@@ -194,10 +194,11 @@ func (st *inventory) chooseDefault() (keptBinary, error) {
 	}
 
 	why := "it is not clear which of the kept binaries ran before " + st.version
-	if len(st.kept) == 1 && st.kept[0].failed {
+	failed := len(st.kept) == 1 && st.kept[0].failed
+	if failed {
 		why = fmt.Sprintf("%s is installed, and the kept %s has failed here", st.version, st.kept[0].version)
 	}
-	return keptBinary{}, &Obstacle{Reason: NotChosen, Why: why, Kept: st.versions()}
+	return keptBinary{}, &Obstacle{Reason: NotChosen, Why: why, Kept: st.versions(), Failed: failed}
 }
 
 // nothingKept returns an *Obstacle that explains why there is no binary to restore.

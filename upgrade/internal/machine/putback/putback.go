@@ -104,6 +104,7 @@ type Obstacle struct {
 	Reason string
 	Why    string   // a sentence without final punctuation
 	Kept   []string // versions that the operator could choose
+	Failed bool     // the only one of them has failed on this machine
 }
 
 func (e *Obstacle) Error() string { return e.Why }

@@ -241,7 +241,8 @@ func (m *moment) judgeObservation(member *api.StatusMember) {
 
 	if observation := member.Observation; observation != nil && observation.Crashes > 0 {
 		crashes := humanize.Count(observation.Crashes, "crash", "crashes")
-		m.report(member, Noted, Warning, "has had "+crashes+" of "+observation.Version, "")
+		m.report(member, Noted, Warning, "has had "+crashes+" of "+observation.Version,
+			"Its log may show why. This warning ends with the observation")
 	}
 }
 
@@ -295,9 +296,11 @@ func (m *moment) judgeVersion(member *api.StatusMember) {
 // reportDrift adds the problem that member does not run the expected version.
 func (m *moment) reportDrift(member *api.StatusMember, expected string) {
 	headline := "runs " + member.Version + ", but should run " + expected
+	// Do not recommend a release that has failed.
 	if bake := member.Bake; bake != nil && bake.Alarm != "" && bake.Version == expected {
-		// Do not recommend a release that has failed.
 		headline = "runs " + member.Version + " instead of " + expected
+	} else if member.ExpectedFailed {
+		headline = "runs " + member.Version + ", since " + expected + " was rolled back on its machine"
 	}
 
 	trouble := m.report(member, Drifted, Warning, headline, "")

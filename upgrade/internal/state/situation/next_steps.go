@@ -61,9 +61,12 @@ func (m *moment) nextSteps() []Step {
 	status := &m.Status
 	p := &plan{moment: m}
 
-	if waitsForOperator(status) {
+	switch down := Down(status); {
+	case waitsFor(status, reasons.MemberUnhealthy) && m.Fleet == nil && len(down) > 0:
+		p.add(startServers(down))
+	case waitsForOperator(status):
 		p.add(ReasonOf(m.Waiting.Reason).FixOn(m.Waiting.Member))
-	} else if m.Waiting != nil && ReasonOf(m.Waiting.Reason).Wait == 0 { // a newer member has written the reason
+	case m.Waiting != nil && ReasonOf(m.Waiting.Reason).Wait == 0: // a newer member has written the reason
 		p.add(m.Waiting.Do)
 	}
 

@@ -57,7 +57,7 @@ func (p *plan) betweenRuns() {
 // recoverMembers adds the manual steps that members outside a fleet need before a run can start.
 func (p *plan) recoverMembers() {
 	if down := Down(&p.Status); len(down) > 0 {
-		p.add("check the log of " + names(down) + ", and start the server there")
+		p.add(startServers(down))
 	}
 
 	if onTrial := p.membersWith(OnTrial); len(onTrial) > 0 {
@@ -67,6 +67,11 @@ func (p *plan) recoverMembers() {
 	if unsynced := p.notServing(reasons.CatchingUp); len(unsynced) > 0 {
 		p.add("check the log, the disk and the network of " + names(unsynced))
 	}
+}
+
+// startServers returns the manual step for members outside a fleet that are down.
+func startServers(down []string) string {
+	return "check the log of " + names(down) + ", and start the server there"
 }
 
 // recoverFleetMembers adds the manual steps that the members of a fleet need before a run can start.
@@ -148,6 +153,8 @@ func (p *plan) atRest() {
 		p.add("install the release that should run everywhere", p.installCommand()...)
 	case mixedVersions && upgradeHadFailures:
 		p.add("try the failed members again", append(p.installCommand(), "--skip-check", failedBefore)...)
+	case p.Fleet == nil && slices.ContainsFunc(p.Members, func(m api.StatusMember) bool { return m.ExpectedFailed }):
+		p.afterPutBack()
 	case mixedVersions && Packaged(status):
 		p.add("install the same package on all members, and then run restart --installed")
 	case mixedVersions, p.anyMemberWith(Drifted), len(p.notServing(reasons.Outdated)) > 0:
@@ -158,6 +165,16 @@ func (p *plan) atRest() {
 
 	p.rollback()
 	p.endAlarm()
+}
+
+// afterPutBack adds the steps for a release that some member has left on its own machine. That member would refuse to
+// install it again.
+func (p *plan) afterPutBack() {
+	p.rollback()
+	p.installFix()
+	if Single(&p.Status) && Allows(&p.Status, "unstage") {
+		p.add("stay on "+p.Members[0].Version+", and end the warning", "unstage")
+	}
 }
 
 // addRoutineSteps adds the steps for when nothing is urgent: the fix for a blocked feed, and a commit.

@@ -13,9 +13,9 @@ func (p *plan) whileWorking() {
 
 	// A paused run is the operator's chance to bring members back. A fleet skips those members instead.
 	// This advice is generic, so any step that the plan already has takes its place.
-	membersDown := p.Fleet == nil && p.anyMemberWith(Unresponsive)
-	if p.Paused != nil && membersDown && len(p.steps) == 0 {
-		p.add(bringBack)
+	down := p.membersWith(Unresponsive)
+	if p.Paused != nil && p.Fleet == nil && len(down) > 0 && len(p.steps) == 0 {
+		p.add(startServers(down))
 	}
 
 	// A late member has not become healthy in time after its restart.
