@@ -76,6 +76,6 @@ func (s *session) confirmReplaced(ctx context.Context, before *api.Status) error
 			fmt.Sprintf("%s runs %s, which was installed manually. A retry replaces it with %s.", member, installed, to),
 		},
 		question:   "Replace it? [y/N] ",
-		ifDeclined: "to replace it later:  " + s.tree.hint(s.cmd, "retry"),
+		ifDeclined: "to replace it later:  " + s.again(),
 	})
 }

@@ -93,7 +93,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		describe: func(run *api.StatusRun, of *string) {
 			*run = describeRollback(run, of, &before, plan.Moves)
 		},
-		defaultRemedy: "after the fix:  " + s.rollbackHint(),
+		defaultRemedy: "after the fix:  " + s.again(),
 	})
 }
 
@@ -114,14 +114,6 @@ func describeRollback(template *api.StatusRun, previousID *string, before *api.S
 		rollback.RollbackOf = previousID
 	}
 	return rollback
-}
-
-// rollbackHint returns the command that repeats this rollback, with the target that the operator has named.
-func (s *session) rollbackHint() string {
-	if to := s.runOptions.To; to != "" {
-		return s.tree.hint(s.cmd, "rollback", "--to", to)
-	}
-	return s.tree.hint(s.cmd, "rollback")
 }
 
 // furtherLines returns a hint with the command that rolls back to the version that is still available, or nil if there

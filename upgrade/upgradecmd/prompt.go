@@ -88,8 +88,11 @@ func (c confirmation) checkAnswer(answer string) error {
 }
 
 // withYes returns the current command line with --yes added.
-func (s *session) withYes() string {
-	words := append(s.words(), "--yes")
+func (s *session) withYes() string { return s.again("--yes") }
+
+// again returns the command line that repeats this command with all its flags, and with the words more.
+func (s *session) again(more ...string) string {
+	words := append(s.words(), more...)
 	s.cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { words = withFlag(words, f) })
 	return s.tree.hint(s.cmd, words...)
 }

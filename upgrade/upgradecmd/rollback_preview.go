@@ -97,7 +97,7 @@ func (s *session) rollbackPrompt(before *api.Status, plan *api.RollbackPlan) con
 	return confirmation{
 		required:   required,
 		question:   "Roll back? [y/N] ",
-		ifDeclined: "to roll back later:  " + s.rollbackHint(),
+		ifDeclined: "to roll back later:  " + s.again(),
 	}
 }
 

@@ -200,3 +200,12 @@ func TestNoAdviceLeadsForward(t *testing.T) {
 		t.Error(r.text())
 	}
 }
+
+// The command to roll back later is the one that the operator has declined to run now.
+func TestDeclinedRollbackKeepsItsFlags(t *testing.T) {
+	r := run(t, setup{script: "cluster-finished", width: 200, stdin: "n\n",
+		args: []string{"upgrade", "rollback", "--restore-data", "--forget", "m3"}})
+	if !strings.Contains(r.text(), "later:  provd upgrade rollback --forget m3 --restore-data") {
+		t.Error(r.text())
+	}
+}

@@ -46,6 +46,14 @@ func TestStatusBeginsWithTheAnswerAndFits(t *testing.T) {
 	}
 }
 
+// An operator who follows the first suggestion must not undo a good release.
+func TestStatusDoesNotLeadWithAnOptionalStep(t *testing.T) {
+	text := run(t, setup{script: "cluster-finished", width: 80, args: []string{"upgrade", "status"}}).text()
+	if !strings.Contains(text, "Next:  no command is needed now\nLater: provd upgrade ") {
+		t.Error(text)
+	}
+}
+
 // What the screen omits is in --all.
 func TestStatusAllHasTheDetail(t *testing.T) {
 	r := run(t, setup{script: "cluster-retry", width: 80, args: []string{"upgrade", "status", "--all"}})

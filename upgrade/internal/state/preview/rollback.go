@@ -104,7 +104,7 @@ func (r *rollback) addMove(member *api.StatusMember) {
 // effects returns the paragraphs that describe the rollback, except its effects on the data.
 func (r *rollback) effects() []string {
 	if r.Action == api.RollbackQueued {
-		return []string{r.describeQueued()}
+		return append([]string{r.describeQueued()}, r.describeLateMembers()...)
 	}
 	if r.To == "" {
 		return []string{"The status shows no rollback target, so the server may refuse."}
@@ -146,6 +146,17 @@ func (r *rollback) describeQueued() string {
 	}
 	return "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
 		cmp.Or(r.status.Run, &api.StatusRun{}).To + " roll back to " + to + ", " + pace + "."
+}
+
+// describeLateMembers returns a paragraph for each member that would hold up the cancellation, and can roll back locally.
+func (r *rollback) describeLateMembers() (paragraphs []string) {
+	for _, step := range situation.In(r.status).Next {
+		if slices.Equal(step.Command, []string{"put-back"}) {
+			paragraphs = append(paragraphs, "Nothing happens until "+step.Member+
+				" is back from its restart. The command put-back, on its machine, does not wait for that.")
+		}
+	}
+	return paragraphs
 }
 
 // describeMoves returns the sentences about the members that roll back.

@@ -2,6 +2,7 @@ package preview
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -70,5 +71,16 @@ func TestPreviewRollback(t *testing.T) {
 		if diff := cmp.Diff(test.want, plan.Effects[0]); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", test.name, diff)
 		}
+	}
+}
+
+// A rollback during an upgrade waits for a member that hangs, and its preview says so.
+func TestPreviewNamesTheMemberThatItWaitsFor(t *testing.T) {
+	s := api.Status{Status: "working", Members: []api.StatusMember{{ID: "m1"}, {ID: "m2"}},
+		Situation: &api.Situation{Next: []api.Step{{Command: []string{"put-back"}, Member: "m2"}}}}
+
+	effects := Rollback(&s, &Decision{Action: api.RollbackQueued, To: "1"}, nil).Effects
+	if len(effects) != 2 || !strings.Contains(effects[1], "until m2 is back") {
+		t.Errorf("effects: %q", effects)
 	}
 }

@@ -122,10 +122,12 @@ func memberNote(v term.View, s *api.Status, m *api.StatusMember) (sign, note str
 		return v.Failed(), cmp.Or(term.Clean(m.Silent), "not responding")
 	case m.NotServing != "":
 		return v.Failed(), "not serving: " + term.Clean(situation.ReasonOf(m.NotServing).Summary)
+	case m.State == string(tracking.TurnFailed) && !situation.Idle(*s):
+		return v.Failed(), message
+	case m.Expected != "":
+		return v.Yellow("!"), "does not run " + term.Clean(m.Expected)
 	case situation.Idle(*s):
 		return "", ""
-	case m.State == string(tracking.TurnFailed):
-		return v.Failed(), message
 	}
 	return "", message
 }

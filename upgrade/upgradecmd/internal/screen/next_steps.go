@@ -85,6 +85,9 @@ func stepLabel(s *api.Status, steps []situation.Step, i int, indent string) stri
 		return "Next:  "
 	}
 	commandAfterManualStep := steps[i-1].Command == nil && steps[i].Command != nil
+	if commandAfterManualStep && steps[i-1].Optional {
+		return "Later: "
+	}
 	if commandAfterManualStep && !situation.Working(s) && !situation.FromJournal(s) {
 		return "Then:  "
 	}

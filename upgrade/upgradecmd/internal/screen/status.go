@@ -29,8 +29,12 @@ func StatusText(v term.View, s *api.Status, sit situation.Situation, all bool) [
 
 	// The sections claim their space in the order of their importance. The first command must not be left out.
 	answer := page.force(answerLines(v, s, sit, all))
-	blocks := stepBlocks(v, s, sit.Next)
-	essential := slices.IndexFunc(sit.Next, func(step situation.Step) bool { return step.Command != nil }) + 1
+	next := sit.Next
+	if len(next) > 0 && next[0].Optional { // whoever follows the first step must not undo a good release
+		next = slices.Insert(slices.Clone(next), 0, situation.Step{Text: "no command is needed now", Optional: true})
+	}
+	blocks := stepBlocks(v, s, next)
+	essential := slices.IndexFunc(next, func(step situation.Step) bool { return step.Command != nil }) + 1
 	steps := slices.Concat(page.force(slices.Concat(blocks[:essential]...)), page.fit(blocks[essential:]...))
 	problems := page.fit(problemBlocks(v, sit, all)...)
 	incomplete := page.overflowed
