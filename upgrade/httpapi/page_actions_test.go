@@ -167,7 +167,7 @@ func TestPageRetriesAfterALocalRollback(t *testing.T) {
 	h, asked := recordingChanges(t, showing(t, f))
 	b := openPage(t, h)
 	b.Click("Retry")
-	b.AwaitText("Suggested: try the same binary again.")
+	b.AwaitText("Try the same binary again.")
 	b.Tick("Skip the check failed-before") // the suggestion has ticked it
 	b.Click("Retry")
 	if got := <-asked; got != "POST retry {}" {

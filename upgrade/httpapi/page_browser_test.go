@@ -93,7 +93,7 @@ func TestPageStates(t *testing.T) {
 		{"paused", "waits", "Resume, Roll back now, Cancel", []string{"Paused by admin"}},
 		{"wave", "waits", running, []string{"1 of 5 members done, 1 failed, wave 2 of 3", "m4 failed its upgrade"}},
 		{"waiting", "bad", running, []string{"no response for 4 min", "Connection refused",
-			"m3 may not restart while m2 does not answer", "m1 needs a new certificate", "Continue without m2"}},
+			"m3 may not restart while m2 does not answer", "m1 needs a new certificate", "Or instead:", "Continue without m2"}},
 		{"hangs", "waits", running, []string{"m2 is not responding after its restart into 1.1.0", "it rolls back to 1.0.0 in",
 			"'/srv/my apps/raftkvd' upgrade put-back"}},
 		{"failed", "waits", "Roll back, Upload a release, Retry, Dismiss", []string{"has failed on m3", "1.0.0 was put back there", "panic: <b>index</b>"}},
@@ -117,6 +117,20 @@ func TestPageStates(t *testing.T) {
 	b.AwaitText("Commit this version?")
 	look(t, b, "dialog", check)
 	quiet(t, b)
+}
+
+// A member's turn may be done while the member is not well.
+func TestPageShowsNoTroubledMemberAsDone(t *testing.T) {
+	t.Parallel()
+	status := pageStates()["finished"]
+	status.Members[0].Version, status.Members[0].Expected = "1.0.0", "1.1.0"
+	status.Alarms = []api.Alarm{{Source: "canary", Version: "1.1.0", Text: "fails a route"}}
+	status.Analysis = &api.StatusAnalysis{Alarm: "fails a route", Evidence: tracking.Analysis{
+		Member: "m2", Version: "1.1.0", Verdict: tracking.VerdictDegraded, Before: tracking.Traffic{Seconds: 2, Requests: 2}}}
+
+	b := openPage(t, showing(t, newShown(status)))
+	b.AwaitText("! does not run 1.1.0", "! done, under an alarm")
+	b.Await("!$('members').querySelector('.good') && !$('evidence').querySelector('.charts')")
 }
 
 func quiet(t *testing.T, b *browsertest.Browser) {

@@ -40,7 +40,8 @@ function drawCanary() {
   const a = status.analysis?.evidence
   set($('canary'), 'hidden', !a)
   if (!a) return
-  const periods = [a.before, a.after], busy = periods.some(t => t.requests)
+  // An alarm about a route without a baseline has no period after the restart, and its charts would show no errors.
+  const periods = [a.before, a.after], busy = periods.some(t => t.requests) && (a.after.seconds > 0 || a.verdict !== 'degraded')
   const key = (className, label) => make('span', {}, make('i', { className }), label)
   const counts = periods.map(t => t.requests.toLocaleString('en'))
   show($('evidence'), [a], () => [
@@ -50,6 +51,6 @@ function drawCanary() {
       busy && make('p', { className: 'legend' }, key('served', 'successful'),
         periods.some(t => t.rejected) && key('late', 'rejected (4xx)'), key('broken', 'errors'))),
     busy && make('div', { className: 'charts' }, ...measures.map(m => chart(m, periods))),
-    busy && text('p', counts[0] + ' requests before the restart, and ' + counts[1] + ' after it.', 'legend'),
+    busy && text('p', counts[0] + (a.before.requests === 1 ? ' request' : ' requests') + ' before the restart, and ' + counts[1] + ' after it.', 'legend'),
   ])
 }

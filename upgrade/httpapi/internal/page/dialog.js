@@ -134,7 +134,7 @@ function question(q) {
   form.reset()
   $('reason').setCustomValidity('')
   write($('question'), q.title)
-  write($('purpose'), step && verb !== 'start' ? 'Suggested: ' + step.text + '.' : '')
+  write($('purpose'), step && verb !== 'start' ? sentence(step.text) : '')
   $('means').replaceChildren(...(q.lines || []).filter(Boolean).map(line => text('p', line)))
   $('refusal').replaceChildren()
   showOptions(options)

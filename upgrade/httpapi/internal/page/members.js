@@ -28,9 +28,11 @@ function stateOf(m) {
   if (has(m, 'damaged')) return ['✕ damaged replica', 'bad']
   if (has(m, 'alarmed')) return ['! raised an alarm', 'waits']
   if (m.on_trial) return ['still on trial', 'calm']
+  if (m.expected_version && !staged() && m.state !== 'failed') return ['! does not run ' + m.expected_version, 'waits']
   if (staged()) return m.holds ? ['✓ has the release', 'good'] : [m.message || 'fetching the release', 'dim']
-  if (s.status === 'none') return [m.previous ? 'healthy, keeps ' + m.previous : 'healthy', 'dim']
+  if (s.status === 'none') return [m.previous ? 'healthy, can return to ' + m.previous : 'healthy', 'dim']
   if (m.state === 'done' && has(m, 'canary')) return ['! done, but degraded', 'waits']
+  if (m.state === 'done' && s.alarms?.some(a => !a.member && a.version === m.version)) return ['! done, under an alarm', 'waits']
   switch (m.state) {
     case 'done': return ['✓ done' + (m.took_seconds ? ' in ' + span(Math.ceil(m.took_seconds)) : '')
       + (m.away_seconds ? ', down ' + (m.away_seconds < 10 ? +m.away_seconds.toFixed(2) + ' s' : span(m.away_seconds)) : ''), 'good']

@@ -86,6 +86,8 @@ function advice() {
     } else if (!step.command || step === firstCommand() || checksForStart(step)) {
       all.push({ lines: [(all.length ? 'Then: ' : 'Next: ') + step.text + '.'] })
     } else if (permitted(action) && !inBar.includes(step)) {
+      // A button below a sentence would seem to carry that sentence out.
+      if (all.length && !all.at(-1).button) all.push({ lines: ['Or instead:'] })
       all.push({ button: [sentence(step.text).slice(0, -1), action] })
     }
   }
