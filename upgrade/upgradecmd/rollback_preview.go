@@ -5,6 +5,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/preview"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -35,6 +36,10 @@ func (s *session) previewRollback(ctx context.Context, c client, before *api.Sta
 
 	// Whatever else fails the preview must not prevent the request, such as a server of library version 0.7.0.
 	decision := preview.Estimate(before, &opts)
+	lacksPreview := asRefusal(err) != nil && asRefusal(err).Reason == httpapi.ReasonNoSuchPath
+	if refusal := decision.Refusal(before); refusal != nil && lacksPreview && !s.yes { // --yes gets the server's own
+		return plan, refusal
+	}
 	if limited.Err() != nil {
 		s.warn(preview.Unchecked)
 		return preview.Rollback(before, decision, nil), nil

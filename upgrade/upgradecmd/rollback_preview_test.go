@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -207,5 +209,35 @@ func TestDeclinedRollbackKeepsItsFlags(t *testing.T) {
 		args: []string{"upgrade", "rollback", "--restore-data", "--forget", "m3"}})
 	if !strings.Contains(r.text(), "later:  provd upgrade rollback --forget m3 --restore-data") {
 		t.Error(r.text())
+	}
+}
+
+// A server of library version 0.7.0 has no preview. What its status rules out is still refused before the question.
+func TestRollbackWithoutAPreviewIsRefusedUnasked(t *testing.T) {
+	committed := func(s *script) { s.Begin.Run["committed_at"] = "@-4s" }
+	noTarget := func(s *script) { setRollbackTarget(s, "", nil, nil) }
+	m3Cannot := func(s *script) { setRollbackTarget(s, "4.11.2", []any{"m1", "m2"}, []any{"m3"}) }
+
+	for _, c := range []struct {
+		script, flags, reason string
+		change                func(*script)
+	}{
+		{"cluster-working", "", reasons.RunInProgress, nil},
+		{"cluster-finished", "", reasons.Committed, committed},
+		{"cluster-finished", "", reasons.NoPrevious, noTarget},
+		{"cluster-finished", "", reasons.NoPrevious, m3Cannot},
+		{"cluster-finished", "--to 3.0.0", reasons.OtherTarget, nil},
+	} {
+		withoutPreview := func(s *script) {
+			if c.change != nil {
+				c.change(s)
+			}
+			s.Refuse = map[string]httpapi.Error{"rollback/plan": {
+				Type: string(upgrade.NotFound), Code: 404, Reason: httpapi.ReasonNoSuchPath}}
+		}
+		r := run(t, setup{script: c.script, change: withoutPreview, args: strings.Fields("upgrade rollback " + c.flags)})
+		if r.code != CodeRefused || !strings.Contains(r.text(), "("+c.reason+")") {
+			t.Errorf("want the refusal %s:\n%s", c.reason, r.text())
+		}
 	}
 }

@@ -3,13 +3,13 @@ package preview
 import (
 	"slices"
 
+	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// Estimate returns what status suggests that the server decides about the request opt, if it accepts that. It predicts
-// no refusal, since the request itself brings that.
+// Estimate returns what status suggests that the server decides about the request opt, if it accepts that.
 func Estimate(status *api.Status, opt *api.RollbackOptions) *Decision {
 	decision := &Decision{Excluded: opt.Forget, Rollout: opt.Rollout, RestoreData: opt.RestoreData}
 	decision.estimateTarget(status, opt.To)
@@ -24,6 +24,38 @@ func Estimate(status *api.Status, opt *api.RollbackOptions) *Decision {
 		decision.Action = api.RollbackStarts
 	}
 	return decision
+}
+
+// Refusal returns the refusal that status shows for the estimate d, or nil. A server without a preview refuses only
+// once the operator has confirmed.
+func (d *Decision) Refusal(status *api.Status) *api.Refusal {
+	usual := situation.RollbackOf(status)
+	unable := slices.DeleteFunc(slices.Clone(d.Cannot), func(id string) bool { return slices.Contains(d.Excluded, id) })
+	refuse := func(kind api.Kind, reason, message string) *api.Refusal {
+		return &api.Refusal{Kind: kind, Reason: reason, Message: message, Remedy: "run status for the next steps"}
+	}
+
+	switch {
+	case d.Action != api.RollbackStarts:
+		return nil
+	case situation.Working(status) && !(situation.IsRollback(status.Run) && situation.Held(status)):
+		return refuse(api.Conflict, reasons.RunInProgress, "a run is in progress, and has to be cancelled first")
+	case status.Run != nil && status.Run.CommittedAt != nil:
+		return refuse(api.Conflict, reasons.Committed, "the version was committed")
+	case d.To == "" && usual.Forward:
+		return refuse(api.Conflict, reasons.OtherTarget, usual.To+" may be a release that was rolled back; name it with --to")
+	case d.To == "" && len(usual.Cannot) > 0:
+		return refuse(api.NotReady, reasons.DataNotReadable, "the data was migrated, so the previous version cannot read it")
+	case d.To == "":
+		return refuse(api.NotReady, reasons.NoPrevious, "no member keeps a version that ran on all members")
+	case usual.To != "" && d.To != usual.To && !slices.Contains(usual.ByName, d.To):
+		return refuse(api.Conflict, reasons.OtherTarget, "a rollback goes to "+usual.To+", not to "+d.To)
+	case status.Fleet == nil && len(unable) > 0:
+		refusal := refuse(api.NotReady, reasons.NoPrevious, unable[0]+" cannot roll back to "+d.To)
+		refusal.Member = unable[0]
+		return refusal
+	}
+	return nil
 }
 
 // estimateTarget sets the target and the members. named is the version that the operator has named, or "".
