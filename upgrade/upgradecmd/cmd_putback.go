@@ -195,7 +195,8 @@ func (s *session) putBackError(path string, err error) error {
 // putBackRemedy returns the advice for a refused local rollback.
 func (s *session) putBackRemedy(obstacle *putback.Obstacle) string {
 	if obstacle.Failed {
-		return "nothing, if the rollback was what you wanted. Only to undo it:  " + s.putBackAgain("--to", obstacle.Kept[0])
+		return "nothing, if the rollback was what you wanted. Only to undo it:  " +
+			s.putBackAgain("--to", obstacle.Kept[0])
 	}
 	if kept := obstacle.Kept; len(kept) > 0 {
 		return "name the version to restore; kept: " + term.Clean(screen.AndList(kept)) + ":  " +

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -228,14 +227,7 @@ func TestRollbackWithoutAPreviewIsRefusedUnasked(t *testing.T) {
 		{"cluster-finished", "", reasons.NoPrevious, m3Cannot},
 		{"cluster-finished", "--to 3.0.0", reasons.OtherTarget, nil},
 	} {
-		withoutPreview := func(s *script) {
-			if c.change != nil {
-				c.change(s)
-			}
-			s.Refuse = map[string]httpapi.Error{"rollback/plan": {
-				Type: string(upgrade.NotFound), Code: 404, Reason: httpapi.ReasonNoSuchPath}}
-		}
-		r := run(t, setup{script: c.script, change: withoutPreview, args: strings.Fields("upgrade rollback " + c.flags)})
+		r := run(t, setup{script: c.script, change: c.change, args: strings.Fields("upgrade rollback " + c.flags)})
 		if r.code != CodeRefused || !strings.Contains(r.text(), "("+c.reason+")") {
 			t.Errorf("want the refusal %s:\n%s", c.reason, r.text())
 		}

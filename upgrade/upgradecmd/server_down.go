@@ -87,8 +87,8 @@ func (s *session) localBinary() string {
 	return s.findBinary()
 }
 
-// findBinary returns the path of a binary that has run as a server, or "". It tries this executable, and then one that is
-// named after the product, in the working directory and in PATH.
+// findBinary returns the path of a binary that has run as a server, or "". It tries this executable, and then one that
+// is named after the product, in the working directory and in PATH.
 func (s *session) findBinary() string {
 	self, _ := os.Executable()
 	inPath, _ := exec.LookPath(s.Product)

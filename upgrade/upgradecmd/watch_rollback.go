@@ -70,7 +70,8 @@ func alarmMayFollow(s *api.Status) bool {
 func (w *watch) heldError(s api.Status) error {
 	w.s.reporter.Doing("")
 	w.s.setFinalStatus(s)
-	if sit := situation.In(&s); !w.s.reporter.HasAdvised() {
+	if !w.s.reporter.HasAdvised() {
+		sit := situation.In(&s)
 		w.s.printText(func(v term.View) []string {
 			return append(screen.FindingLines(v, sit), screen.StepLines(v, &s, sit.Next)...)
 		})

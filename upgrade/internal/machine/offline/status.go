@@ -97,8 +97,8 @@ func mayHaveProcess(ctx context.Context, path, command string) bool {
 	return server != nil || runtime.GOOS != "linux"
 }
 
-// addPutBack adds to member what put-back would do. It returns the account of a trial or a rollback that is in progress,
-// or else "". untried reports that the previous binary is restored, and has not been started yet.
+// addPutBack adds to member what put-back would do. It returns the account of a trial or a rollback in progress, or
+// else "". untried reports that the previous binary is restored, and has not been started yet.
 func addPutBack(ctx context.Context, member *api.StatusMember, saved *journal.Journal) (account string, untried bool) {
 	plan, err := putback.Look(ctx, member.ProgramPath, "", false)
 	obstacle, _ := errors.AsType[*putback.Obstacle](err)
@@ -143,9 +143,11 @@ func describeTrial(saved *journal.Journal) string {
 	case saved.Guard == nil || !saved.TrialCanFail():
 		return saved.NewVersion + " is on trial, and will not be rolled back automatically"
 	}
-	return fmt.Sprintf("%s is on trial (starts so far: %d). If it keeps being started, it is rolled back to %s after %d "+
-		"failed starts at most, or once a start has taken %s", saved.NewVersion, saved.Starts, saved.OldVersion, saved.Guard.Limit,
+
+	trial := fmt.Sprintf("%s is on trial (starts so far: %d)", saved.NewVersion, saved.Starts)
+	limits := fmt.Sprintf("after %d failed starts at most, or once a start has taken %s", saved.Guard.Limit,
 		humanize.Span(saved.Guard.Confirm.Round(time.Second)))
+	return trial + ". If it keeps being started, it is rolled back to " + saved.OldVersion + " " + limits
 }
 
 func describeRestored(restored, failed, why string) string {

@@ -43,9 +43,9 @@ func (d *Decision) Refusal(status *api.Status) *api.Refusal {
 	case status.Run != nil && status.Run.CommittedAt != nil:
 		return refuse(api.Conflict, reasons.Committed, "the version was committed")
 	case d.To == "" && usual.Forward:
-		return refuse(api.Conflict, reasons.OtherTarget, usual.To+" may be a release that was rolled back; name it with --to")
+		return refuse(api.Conflict, reasons.OtherTarget, usual.To+" may be a release that was rolled back")
 	case d.To == "" && len(usual.Cannot) > 0:
-		return refuse(api.NotReady, reasons.DataNotReadable, "the data was migrated, so the previous version cannot read it")
+		return refuse(api.NotReady, reasons.DataNotReadable, "the previous version cannot read the migrated data")
 	case d.To == "":
 		return refuse(api.NotReady, reasons.NoPrevious, "no member keeps a version that ran on all members")
 	case usual.To != "" && d.To != usual.To && !slices.Contains(usual.ByName, d.To):

@@ -148,7 +148,7 @@ func (r *rollback) describeQueued() string {
 		cmp.Or(r.status.Run, &api.StatusRun{}).To + " roll back to " + to + ", " + pace + "."
 }
 
-// describeLateMembers returns a paragraph for each member that would hold up the cancellation, and can roll back locally.
+// describeLateMembers returns a paragraph for each member that holds up the cancellation, and can roll back itself.
 func (r *rollback) describeLateMembers() (paragraphs []string) {
 	for _, step := range situation.In(r.status).Next {
 		if slices.Equal(step.Command, []string{"put-back"}) {

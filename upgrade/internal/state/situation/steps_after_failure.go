@@ -22,7 +22,8 @@ func (p *plan) afterFailure() {
 
 	// An upgrade starts only on servers that are ready. A new release may be what fixes them, but a retry is not.
 	unready := p.notServing(reasons.ServerNotReady)
-	if canRetry && ways.includes(Retry|RetrySame) && !IsRollback(run) && len(unready) > 0 && len(p.steps) == 0 {
+	retriesUpgrade := canRetry && ways.includes(Retry|RetrySame) && !IsRollback(run)
+	if retriesUpgrade && len(unready) > 0 && len(p.steps) == 0 {
 		p.add("before a retry, make the readiness check of " + names(unready) + " pass")
 	}
 

@@ -73,8 +73,8 @@ func canaryEndingLines(v term.View, s *api.Status) []string {
 	return alarmFigures(v, s)
 }
 
-// alarmFigures compares the traffic before and after a restart, if canary analysis has failed the run or raised an alarm.
-// The failure or the alarm has stated the verdict, so only its figures are new.
+// alarmFigures compares the traffic before and after a restart, if canary analysis has failed the run or raised an
+// alarm. The failure or the alarm has stated the verdict, so only its figures are new.
 func alarmFigures(v term.View, s *api.Status) []string {
 	if !failedByCanary(s) && !hasAlarm(s) {
 		return nil

@@ -39,7 +39,8 @@ func (r *Reporter) Done(s Step) {
 		object: jsonStep{jsonNow("step"), s.Word, s.Text, s.Fields},
 		lines:  r.stamped(s.Word + gap + s.Text),
 	}
-	if v := r.view(); !s.LogOnly {
+	if !s.LogOnly {
+		v := r.view()
 		e.live = term.Wrap(v.Step(s.Word, ""), "            ", s.Text, v.Width)
 	}
 	r.emit(e)
@@ -214,7 +215,8 @@ func (r *Reporter) Lost(o Outage) {
 		e.lines = r.stamped("watching " + o.Product + " is restarting; waiting for it")
 	}
 	if o.Tries == 0 {
-		e.object = jsonConnection{jsonHead: jsonNow("connection"), State: "lost", Planned: o.Planned, Error: o.Err.Error()}
+		e.object = jsonConnection{jsonHead: jsonNow("connection"), State: "lost", Planned: o.Planned,
+			Error: o.Err.Error()}
 	}
 	r.emit(e)
 

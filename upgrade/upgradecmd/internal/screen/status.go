@@ -76,7 +76,8 @@ func (p *page) force(lines []string) []string {
 func (p *page) fit(blocks ...[]string) (lines []string) {
 	for _, block := range blocks {
 		before := p.rows
-		if p.force(block); p.rows < 0 {
+		p.force(block)
+		if p.rows < 0 {
 			p.rows = before
 			p.overflowed = true
 			break
@@ -240,7 +241,8 @@ func SignedText(by []string, unsigned bool) string {
 func RunningText(s *api.Status) string {
 	groups := map[string][]string{}
 	for _, m := range s.Members {
-		if version := VersionText(servedVersion(&m)); m.Healthy {
+		if m.Healthy {
+			version := VersionText(servedVersion(&m))
 			groups[version] = append(groups[version], term.Clean(m.ID))
 		}
 	}
