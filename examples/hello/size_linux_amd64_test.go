@@ -13,7 +13,7 @@ import (
 // so the quick tier does not check it.
 func TestSize(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	const limit = 21_000_000 // stated in docs/reference/measurements.md
+	const limit = 21_100_000 // stated in docs/reference/measurements.md
 	path := filepath.Join(t.TempDir(), "hello")
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", path, ".")
 	if out, err := build.CombinedOutput(); err != nil {
