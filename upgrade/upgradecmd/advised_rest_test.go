@@ -81,6 +81,8 @@ func restScenes() []adviceScene {
 				d.restart("m3")
 				d.next = "1.1.0"
 			}},
+		{name: "put back in a cluster", code: CodeDrift, advice: "rollback; FILE", enter: putBackAccepted("m3")},
+		{name: "put back alone", on: standalone, code: CodeDrift, advice: "FILE; unstage", enter: putBackAccepted("m1")},
 		{name: "cancelled", advice: "FILE; rollback",
 			enter: func(d *drill) {
 				d.begin("1.1.0")
@@ -109,5 +111,18 @@ func restScenes() []adviceScene {
 		{reason: reasons.ServerNotReady, name: "at rest, standalone", on: standalone, code: CodeUnavailable,
 			advice: "manual; rollback",
 			enter:  unreadyAtRest("m1")},
+	}
+}
+
+// putBackAccepted installs a release, and has an operator put the previous one back on the member id.
+func putBackAccepted(id string) func(*drill) {
+	return func(d *drill) {
+		d.install("1.1.0")
+		d.cluster.SetDowntime(10 * time.Second)
+		d.process(id).Dies()
+		d.exits(CodeNeedsHands, "put-back", "--program", d.machine(id).Path)
+		d.until(id+" serves again", func(s api.Status) bool {
+			return s.Versions["1.0.0"] == 1 && situation.CountServing(&s).Why == ""
+		})
 	}
 }
