@@ -307,6 +307,11 @@ func (s *session) advise(err error, before *api.Status) error {
 	if refusal == nil || codeOfKind(refusal.Kind) != CodeRefused {
 		return err
 	}
+
+	// The suggestion must not lead to another version than the one that the operator has named.
+	if to := s.runOptions.To; slices.Contains(situation.RollbackOf(before).ByName, to) {
+		before = situation.WithTarget(before, to)
+	}
 	next := situation.AfterRefusal(*before, s.cmd.Name(), refusal, s.runOptions.Forget...)
 	if next.Command == nil {
 		return err

@@ -34,7 +34,7 @@ func Rollback(status *api.Status, decision *Decision, checks []api.Check) api.Ro
 		return plan
 	}
 
-	r := rollback{status: withTarget(status, decision.To), Decision: decision}
+	r := rollback{status: situation.WithTarget(status, decision.To), Decision: decision}
 	r.sortMembers()
 
 	plan.To = decision.To
@@ -46,17 +46,6 @@ func Rollback(status *api.Status, decision *Decision, checks []api.Check) api.Ro
 	plan.Warnings = append(situation.RollbackWarnings(r.status), CheckWarnings(checks)...)
 	plan.Risky = slices.ContainsFunc(checks, NeedsConsent)
 	return plan
-}
-
-// withTarget returns a copy of status with the rollback target to.
-func withTarget(status *api.Status, to string) *api.Status {
-	target := *situation.RollbackOf(status)
-	target.Forward = target.Forward && target.To == to
-	target.To = to
-
-	named := *status
-	named.Rollback = &target
-	return &named
 }
 
 // A rollback is a decision with the members sorted by what happens to them.

@@ -145,6 +145,21 @@ func RollbackCommand(s *api.Status) []string {
 	return slices.Concat(words, rollbackFlags(s, excluded), rolloutFlags(s))
 }
 
+// WithTarget returns a copy of s that describes a rollback to the version to, as an operator may name it.
+func WithTarget(s *api.Status, to string) *api.Status {
+	rollback := *RollbackOf(s)
+	if to != rollback.To {
+		rollback.To = to
+		rollback.Forward = false
+		rollback.Members = ids(s, func(m api.StatusMember) bool { return m.Version != to })
+		rollback.Cannot = nil // only the members' checks can tell
+	}
+
+	named := *s
+	named.Rollback = &rollback
+	return &named
+}
+
 // lostRollback returns the version whose rollback the fleet's database has lost, so that an operator has to repeat it,
 // or "".
 func lostRollback(s *api.Status) string { return cmp.Or(s.Fleet, &api.StatusFleet{}).LostRollback }
