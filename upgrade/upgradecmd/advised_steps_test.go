@@ -45,7 +45,7 @@ func TestEveryReasonHasAnAdviceScene(t *testing.T) {
 	}
 }
 
-// Each advised command is run on fresh servers, after the manual step if one is advised. Before a merge, a scene runs
+// Each advised command is run on fresh servers, after the manual step if one precedes it. Before a merge, a scene runs
 // its first command, and any other that no earlier scene has run.
 func TestAdvisedStepsWork(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
@@ -53,10 +53,12 @@ func TestAdvisedStepsWork(t *testing.T) {
 	for _, s := range adviceScenes(t) {
 		t.Run(strings.TrimSpace(s.reason+" "+s.name), func(t *testing.T) {
 			commands, manual := strings.CutPrefix(s.advice, manualStep)
+			afterManual := manual
 			for i, command := range strings.Split(strings.TrimPrefix(commands, "; "), "; ") {
+				afterManual = afterManual || command == manualStep
 				if command != "" && command != manualStep && (all || i == 0 || !followed[command]) {
 					followed[command] = true
-					enginetest.InBubble(t, command, func(t *testing.T) { newDrill(t, s).follow(s, command, manual) })
+					enginetest.InBubble(t, command, func(t *testing.T) { newDrill(t, s).follow(s, command, afterManual) })
 				}
 			}
 			if commands == "" || s.verify != nil || situation.ReasonOf(s.reason).Wait != 0 {
