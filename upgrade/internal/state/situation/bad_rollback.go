@@ -72,7 +72,7 @@ func targetIsBad(s *api.Status) bool {
 // rollbackAbandoned reports whether a rollback was cancelled or dismissed halfway, and another would finish it.
 func rollbackAbandoned(s *api.Status) bool {
 	unfinished := IsRollback(s.Run) && Idle(*s) && s.Run.Reason != nil
-	return unfinished && Target(s) == s.Run.To && anyRuns(s, s.Run.To)
+	return unfinished && Target(s) == s.Run.To && anyRuns(s, s.Run.To) && anyRuns(s, s.Run.From)
 }
 
 // returnedFrom reports whether a member has undone its rollback to version.

@@ -303,3 +303,20 @@ func TestExcludedMemberIsMissed(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+// A rollback that was dismissed after it had reached all members is complete, so nothing suggests undoing it.
+func TestDismissedRollbackIsNotUndone(t *testing.T) {
+	status := upgraded(3)
+	status.Status = "none"
+	status.Run = &api.StatusRun{Kind: tracking.KindRollback, From: "1.2.0", To: "1.1.0", Reason: new("CommitsLost")}
+	status.Rollback = &api.StatusRollback{To: "1.1.0", ByName: []string{"1.2.0"}}
+	for i := range status.Members {
+		status.Members[i].Previous = new("1.2.0")
+	}
+
+	for _, step := range Of(&status, status.ObservedAt).Next {
+		if slices.Contains(step.Command, "1.2.0") {
+			t.Errorf("the status suggests %q", step.Command)
+		}
+	}
+}
