@@ -115,7 +115,7 @@ func TestPageUpgradesWithoutAMember(t *testing.T) {
 	}
 
 	o.Click("Start")
-	o.AwaitText("has finished", "2 of 3 members done, 1 skipped", "2 members run "+versionName(1))
+	o.AwaitText("The last upgrade has excluded "+lost.id, "2 of 3 members done, 1 skipped", "2 members run "+versionName(1))
 	o.SaveScreenshot("cluster-without-end")
 }
 

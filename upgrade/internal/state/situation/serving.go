@@ -67,6 +67,21 @@ func (m *moment) unavailable(serving Serving) bool {
 	return m.anyMemberWith(Overdue, Unready, Unresponsive, OutOfService)
 }
 
+// missedMembers returns a warning if members that the last run has excluded are still down. They have no findings of
+// their own, but their absence must not look like health.
+func (m *moment) missedMembers() []Finding {
+	missed := ids(&m.Status, func(member api.StatusMember) bool { return Excluded(&m.Status, &member) })
+	if len(missed) == 0 || Working(&m.Status) {
+		return nil
+	}
+	return []Finding{{
+		Topic:    TopicServing,
+		Severity: Warning,
+		Headline: "Not all members are serving",
+		Detail:   "The last " + Kind(m.Run) + " has excluded " + names(missed),
+	}}
+}
+
 // outage returns the critical finding that too few members are serving.
 func (m *moment) outage(serving Serving) Finding {
 	finding := Finding{Topic: TopicServing, Severity: Critical, Headline: "No member is serving"}

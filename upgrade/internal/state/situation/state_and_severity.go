@@ -142,15 +142,10 @@ func OfMember(s *api.Status, now time.Time, id string) Situation {
 		result.Findings = []Finding{m.outage(result.Serving)}
 	}
 	result.Findings = append(result.Findings, m.findings()...)
-	slices.SortStableFunc(result.Findings, func(a, b Finding) int { return rank(b.Severity) - rank(a.Severity) })
-
-	// An excluded member has no finding of its own, but its absence must not look like health.
-	atRest := !Working(s) && !Restarts(s) && rank(result.Findings[0].Severity) < rank(Warning)
-	if id == "" && atRest && result.Serving.Count < result.Serving.Total {
-		result.Findings = slices.Insert(result.Findings, 0, Finding{
-			Topic: TopicServing, Severity: Warning, Headline: "Not all members are serving", Detail: result.Serving.Why,
-		})
+	if id == "" {
+		result.Findings = append(result.Findings, m.missedMembers()...)
 	}
+	slices.SortStableFunc(result.Findings, func(a, b Finding) int { return rank(b.Severity) - rank(a.Severity) })
 
 	worst := result.Findings[0] // there is always a finding about the run
 	result.Severity = worst.Severity
