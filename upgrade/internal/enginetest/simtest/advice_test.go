@@ -122,6 +122,7 @@ func (w *world) addFollower() {
 		do()
 	}
 	fix := packFixedRelease(w.t, archive.PrivateKey{}, true)
+	w.exam.taken = true // an exam expects that nobody else gives commands
 
 	f := &follower{rng: rand.New(rand.NewPCG(w.sim.Seed, 2)), archive: fix.Bytes}
 	f.note = func(event, detail string) {
