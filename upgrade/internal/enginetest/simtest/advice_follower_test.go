@@ -199,6 +199,13 @@ func (f *follower) run(ctx context.Context, o *upgrade.Orchestrator, command []s
 
 // install stages the fixed release, and starts its upgrade.
 func (f *follower) install(ctx context.Context, o *upgrade.Orchestrator, start api.StartOptions) error {
+	// The command and the page both replace a staged archive.
+	if status, err := o.Status(ctx); err == nil && situation.Staged(&status) {
+		if err := o.Unstage(ctx, api.UnstageOptions{By: start.By}); err != nil {
+			return err
+		}
+	}
+
 	stage := api.StageOptions{By: start.By, Size: -1, Skip: start.Skip, Forget: start.Forget}
 	if _, err := o.Stage(ctx, bytes.NewReader(f.archive), stage); err != nil {
 		return err

@@ -134,7 +134,8 @@ func (f *fleetSim) checkTurns(p *fleetProcess, old, now runstate.Run) {
 		if s := f.owing(now); granted && s != nil && f.waves == nil {
 			f.violate("F3: %s gets a turn, and the trial of %s has not ended", t.Member, s.id)
 		}
-		if permitted && !f.unsure() && !slices.ContainsFunc(p.views, func(v []cluster.Member) bool { return f.spares(v, t.Member) }) {
+		mustSpare := permitted && !now.Rules.AllowOutage // only an operator who follows the advice allows an outage
+		if mustSpare && !f.unsure() && !slices.ContainsFunc(p.views, func(v []cluster.Member) bool { return f.spares(v, t.Member) }) {
 			f.violate("F2: %s may restart, and too few others serve: %+v", t.Member, p.views[len(p.views)-1])
 		}
 		if t.State == tracking.Accepted {
