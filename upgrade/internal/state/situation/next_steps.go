@@ -277,6 +277,11 @@ func (p *plan) cancelAndRollBack() bool {
 	if !RollbackCancels(status) || !p.rollbackAdvisable() {
 		return false
 	}
+
+	// The target may be the release itself, if the run only brings some members back to it.
+	if run := runOf(status); Target(status) == run.To && run.From != run.To {
+		return false
+	}
 	p.addRollback(Target(status), step("cancel and roll back to "+Target(status), RollbackCommand(status)...))
 	return true
 }

@@ -320,3 +320,17 @@ func TestDismissedRollbackIsNotUndone(t *testing.T) {
 		}
 	}
 }
+
+// After a failed rollback, the rollback target is the release again. An upgrade to it then has nothing to go back to.
+func TestNoRollbackIsSuggestedToTheVersionBeingInstalled(t *testing.T) {
+	for target, want := range map[string]bool{"1.0.0": true, "1.1.0": false} {
+		status := upgraded(3)
+		status.Status = "working"
+		status.Rollback.To = target
+
+		next := verbs(Of(&status, status.ObservedAt).Next)
+		if slices.Contains(next, "rollback") != want {
+			t.Errorf("with the target %s, the steps are %q", target, next)
+		}
+	}
+}
