@@ -274,12 +274,7 @@ func (p *plan) advisable(target string) bool {
 // cancelAndRollBack adds the step that replaces the upgrade in progress with its rollback. It reports whether it has.
 func (p *plan) cancelAndRollBack() bool {
 	status := &p.Status
-	if !RollbackCancels(status) || !p.rollbackAdvisable() {
-		return false
-	}
-
-	// The target may be the release itself, if the run only brings some members back to it.
-	if run := runOf(status); Target(status) == run.To && run.From != run.To {
+	if !canReverseUpgrade(status) || !p.rollbackAdvisable() {
 		return false
 	}
 	p.addRollback(Target(status), step("cancel and roll back to "+Target(status), RollbackCommand(status)...))

@@ -31,6 +31,14 @@ func RollbackCancels(s *api.Status) bool {
 	return upgrading || PendingRollback(s) != nil
 }
 
+// canReverseUpgrade reports whether a rollback would cancel the upgrade in progress, and has a version to go back to.
+// It has none if the upgrade only brings some members back to the rollback target.
+func canReverseUpgrade(s *api.Status) bool {
+	run := runOf(s)
+	installsTarget := run.To == Target(s) && run.From != run.To
+	return RollbackCancels(s) && Target(s) != "" && !installsTarget
+}
+
 // Undoes reports whether a rollback would undo the run of s: that run has started, and a member runs its version.
 func Undoes(s *api.Status) bool {
 	return s.Run != nil && s.Run.StartedAt != nil && s.Versions[s.Run.To] > 0

@@ -332,5 +332,10 @@ func TestNoRollbackIsSuggestedToTheVersionBeingInstalled(t *testing.T) {
 		if slices.Contains(next, "rollback") != want {
 			t.Errorf("with the target %s, the steps are %q", target, next)
 		}
+
+		afterRefusal := AfterRefusal(status, "rollback", &api.Refusal{Reason: "RunInProgress"}).Command
+		if slices.Contains(afterRefusal, "rollback") != want {
+			t.Errorf("with the target %s, a refusal leads to %q", target, afterRefusal)
+		}
 	}
 }

@@ -88,7 +88,7 @@ func afterRunInProgress(s *api.Status, verb string) Step {
 			// The run has started since s was read, so its options are unknown.
 			return step("cancel it and roll back", "rollback", "--now")
 		}
-		if RollbackCancels(s) && Target(s) != "" {
+		if canReverseUpgrade(s) {
 			return step("cancel it and roll back", RollbackCommand(s)...)
 		}
 	}
