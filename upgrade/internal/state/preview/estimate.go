@@ -60,25 +60,17 @@ func (d *Decision) Refusal(status *api.Status) *api.Refusal {
 
 // estimateTarget sets the target and the members. named is the version that the operator has named, or "".
 func (d *Decision) estimateTarget(status *api.Status, named string) {
-	usual := situation.RollbackOf(status)
-	if named == "" && usual.Forward {
+	target := situation.RollbackOf(status)
+	if named != "" {
+		target = situation.WithTarget(status, named).Rollback
+	} else if target.Forward {
 		return // only the operator may name a newer version, and a request names the target of its preview
 	}
 
-	if named == "" || named == usual.To {
-		d.To = usual.To
-		if d.To != "" {
-			d.Members = usual.Members
-			d.Cannot = usual.Cannot
-		}
-		return
-	}
-
-	d.To = named
-	for _, member := range status.Members {
-		if member.Version != named && !situation.Excluded(status, &member) {
-			d.Members = append(d.Members, member.ID)
-		}
+	d.To = target.To
+	if d.To != "" {
+		d.Members = target.Members
+		d.Cannot = target.Cannot
 	}
 }
 

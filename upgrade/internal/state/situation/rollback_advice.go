@@ -159,7 +159,7 @@ func WithTarget(s *api.Status, to string) *api.Status {
 	if to != rollback.To {
 		rollback.To = to
 		rollback.Forward = false
-		rollback.Members = ids(s, func(m api.StatusMember) bool { return m.Version != to })
+		rollback.Members = ids(s, func(m api.StatusMember) bool { return m.Version != to && !Excluded(s, &m) })
 		rollback.Cannot = nil // only the members' checks can tell
 	}
 
