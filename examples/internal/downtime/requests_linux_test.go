@@ -165,6 +165,7 @@ func TestWaitForATransferEnds(t *testing.T) {
 
 			ends := s.begin(c.command)
 			if c.resumes {
+				s.awaitStatus("GET /download")
 				s.awaitStatus("upgrade resume") // the log names the request before the run waits for it
 				s.run("resume")
 			}
