@@ -96,6 +96,9 @@
 //	machine/sysinfo               operating system information on disks, mounts and processes
 //
 //	state/decide                  order, gates, waves, timeouts, cancellation, rollback target, drift, polling, features
+//	state/statusof                the sections of the status: run, members, fleet, canary analysis, commands
+//	state/planning                the checks of the cluster as a whole, the order of members, the effect on clients
+//	state/forecast                the waves and the time that are left
 //	state/observation             whether an accepted binary is still observed, and in which phase
 //	state/consequence             what follows from each finding, in each phase
 //	state/reversal                whether a binary may be rolled back, on each occasion

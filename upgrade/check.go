@@ -14,7 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/planning"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // Check tests the prerequisites of an upgrade on every member and for the cluster as a whole. It uses the archive that
@@ -101,10 +103,10 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt api.CheckOptions) (api.
 	// Add the checks of the cluster as a whole.
 	checks := slices.Concat(report.Checks, o.checkCluster(ctx, &view, quorum, unseen, whyNotChecked))
 	if view.Fleet {
-		checks = append(checks, view.MembersServing())
+		checks = append(checks, statusof.ServingCheck(&view))
 	}
-	checks = append(checks, view.CheckLibraries()...)
-	checks = append(checks, view.CheckAlarms(alarms)...)
+	checks = append(checks, planning.LibraryChecks(&view)...)
+	checks = append(checks, planning.AlarmChecks(&view, alarms)...)
 	checks = o.applyCheckOptions(checks, &view, opt)
 
 	// Add the checks that compare the request with the recorded run and the running versions.
@@ -144,7 +146,7 @@ func (o *Orchestrator) checkMemberMachines(ctx context.Context, v *decide.View, 
 // appendMemberBriefs appends a summary of each member of v to briefs.
 func appendMemberBriefs(briefs []api.MemberBrief, v *decide.View) []api.MemberBrief {
 	for _, m := range v.Members {
-		member := v.StatusMember(m)
+		member := statusof.Member(v, m)
 		brief := api.MemberBrief{ID: member.ID, Role: member.Role, Version: member.Version, Healthy: member.Healthy}
 		briefs = append(briefs, brief)
 	}

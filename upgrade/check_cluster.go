@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/planning"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
@@ -30,8 +31,8 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum 
 		return checkDistinct(v) // clones count as one member
 	}
 
-	healthy := v.MembersHealthy()
-	checks := []api.Check{healthy, v.LeaderKnown()}
+	healthy := planning.HealthCheck(v)
+	checks := []api.Check{healthy, planning.LeaderCheck(v)}
 	checks = append(checks, quorum...)
 	checks = append(checks, o.checkLeadershipTransfer(ctx, v), checkMembersChecked(v, unchecked))
 	if healthy.Result == api.Fail {
@@ -130,7 +131,7 @@ func (o *Orchestrator) checkQuorum(v *decide.View, opt api.CheckOptions) []api.C
 		return nil
 	}
 
-	checks := v.QuorumChecks(opt.AllowOutage) // a single check, which assumes that all members are up
+	checks := planning.QuorumChecks(v, opt.AllowOutage) // a single check, which assumes that all members are up
 	quorum := &checks[0]
 	if quorum.Result == api.Pass {
 		noteMembersDown(quorum, v.Without(opt.Forget).Members)

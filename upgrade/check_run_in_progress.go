@@ -9,6 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // checkIdle checks that no other run, staged archive or rolling restart blocks an upgrade to rel. opt.Head is set if
@@ -27,7 +28,7 @@ func checkIdle(v *decide.View, opt api.CheckOptions, rel *archive.Release) api.C
 	// A halted fleet upgrades no member until an operator resumes it. That gets only a warning, so it must not hide a
 	// run in progress, which is a blocker.
 	if run.Fleet.Halted != "" && run.Status != tracking.Working {
-		waiting := v.Waiting()
+		waiting := statusof.Waiting(v)
 		check.Severity = api.Warning
 		check.Result = api.Fail
 		check.Title = "The fleet is halted: " + waiting.Message + "."

@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // dismissed reports whether bake only describes the local rollback in report, and an operator has dealt with that
@@ -22,7 +23,7 @@ func dismissed(v *decide.View, bake *api.StatusBake, report peerapi.Report) bool
 
 	rolledBack := report.Setback.Version == bake.Version && report.Version != bake.Version
 	runReportsIt := run.Status == tracking.Working || run.Status == tracking.Failed
-	return rolledBack && !runReportsIt && decide.RolledBackLate(run, []peerapi.Report{report}) == ""
+	return rolledBack && !runReportsIt && statusof.RolledBackLate(run, []peerapi.Report{report}) == ""
 }
 
 // ownDrift returns the version that this member should run if it runs another one, and otherwise "". A standalone

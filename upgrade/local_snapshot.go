@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // A Snapshot is one member's cached view of the upgrade state, as of its last read of the shared record. Use it for
@@ -95,7 +96,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	s.Bake = o.bake.Status()
 	s.Feed = o.feed.Snapshot()
 	s.Analysis = o.canary.Result()
-	s.RolledBack = decide.RolledBackLate(&cached.run, []peerapi.Report{o.ownSetback()})
+	s.RolledBack = statusof.RolledBackLate(&cached.run, []peerapi.Report{o.ownSetback()})
 	if cached.rollbackDismissed {
 		s.Bake = nil
 	}

@@ -20,7 +20,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/compat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/planning"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // Plan previews an upgrade without changing anything. It reports the order of the members, the time limits, the effect
@@ -134,8 +136,8 @@ func (p *planner) listSteps() {
 	p.skipped = decide.Excused(p.checked.Checks)
 
 	participants := p.view.Without(p.report.Excluded)
-	for i, m := range participants.Order(p.rules.Rollout) {
-		member := p.view.StatusMember(m)
+	for i, m := range planning.Order(&participants, p.rules.Rollout) {
+		member := statusof.Member(p.view, m)
 		memberReport := p.view.Reports[member.ID]
 		isFirst := i == 0
 		step := api.PlanStep{
@@ -146,7 +148,7 @@ func (p *planner) listSteps() {
 			To:      p.report.To,
 			Now:     member.Program,
 			Then:    targetDigest(p.checked, memberReport),
-			Because: p.view.OrderReason(m, isFirst, p.noTransfer, p.absent...),
+			Because: planning.OrderReason(p.view, m, isFirst, p.noTransfer, p.absent...),
 		}
 		if memberReport.Last != nil {
 			step.Last = memberReport.Last.Took
@@ -200,7 +202,7 @@ func (p *planner) describeRestarts() {
 	case p.view.Standalone():
 		report.Cost = p.o.standaloneCost()
 	default:
-		report.Cost = p.view.ClientImpact(p.pending, atOnce, p.o.c.Restart.Name, p.noTransfer, p.absent...)
+		report.Cost = planning.ClientImpact(p.view, p.pending, atOnce, p.o.c.Restart.Name, p.noTransfer, p.absent...)
 		report.WayBack += " on every member"
 		if !p.view.Fleet {
 			report.Cost = append(report.Cost, p.describeClusterTrials()...)
@@ -218,7 +220,7 @@ func (p *planner) describeClusterTrials() []string {
 	self, _ := p.view.MemberOf(p.o.self)
 	hasReplica := self.Replicated || integrity.SeesRaft()
 
-	trials := decide.LeaderPlan{
+	trials := planning.LeaderPlan{
 		Snapshots:  integrity.SeesRaft(),
 		NoChecksum: hasReplica && !integrity.Checksums(),
 		To:         cmp.Or(p.report.To, "the release"),

@@ -14,7 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/forecast"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -85,18 +87,18 @@ func (o *Orchestrator) currentStatus(ctx context.Context) (Status, error) {
 	status.Rollback = &rollback
 
 	status.Feed = o.feed.Status(ctx, &view, poll.reports)
-	status.Fleet = view.StatusFleet()
-	status.Waves = view.StatusWaves()
+	status.Fleet = statusof.Fleet(&view)
+	status.Waves = forecast.Waves(&view)
 	if status.Waves != nil { // members whose failure the run has tolerated count as skipped
 		status.Progress.Skipped += len(status.Waves.Failed)
 	}
-	status.Left = view.TimeLeft(status.Waves)
+	status.Left = forecast.TimeLeft(&view, status.Waves)
 
-	status.Analysis = view.StatusAnalysis()
+	status.Analysis = statusof.Analysis(&view)
 	status.Alarms = o.alarms(&view, poll.reports)
 
 	reports := append(slices.Collect(maps.Values(poll.reports)), o.ownSetback())
-	status.RolledBack = decide.RolledBackLate(&view.Run, reports)
+	status.RolledBack = statusof.RolledBackLate(&view.Run, reports)
 
 	if status.Run != nil {
 		status.Run.Excused = o.releaseExcused(&view.Run, poll.reports)
@@ -149,11 +151,11 @@ func (o *Orchestrator) runStatus(v *decide.View) Status {
 		Revision:       run.Rev,
 		Product:        o.started.Identity.Product,
 		Status:         cmp.Or(string(run.Status), "none"),
-		Phase:          decide.NilIfEmpty(decide.PhaseOf(run)),
-		FinalState:     decide.NilIfEmpty(run.FinalState),
+		Phase:          statusof.NilIfEmpty(statusof.Phase(run)),
+		FinalState:     statusof.NilIfEmpty(run.FinalState),
 		Versions:       map[string]int{},
 		Members:        []StatusMember{},
-		Paused:         decide.Paused(run),
+		Paused:         statusof.Pause(run),
 		Transcript:     api.StatusTranscript{Total: run.Lines, Lines: append([]tracking.Line{}, run.Log...)},
 		ProgramPath:    o.started.Program.Path,
 		MaxArchive:     o.MaxArchive(),
@@ -171,15 +173,15 @@ func (o *Orchestrator) runStatus(v *decide.View) Status {
 	}
 
 	// An obstacle on this machine takes precedence over the wait in the record.
-	status.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), run), v.Waiting(), v.Unknown())
+	status.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), run), statusof.Waiting(v), statusof.Unknown(v))
 
 	if run.ID != "" {
-		status.Run = v.StatusRun()
+		status.Run = statusof.Run(v)
 		status.Run.Troubled = run.Troubled == run.ID // the record marks a troubled run with that run's own ID
 
 		// A cancelled run is shown as cancelled even if it also failed.
 		if wasCancelled(run) {
-			status.Run.Result = decide.NilIfEmpty("cancelled")
+			status.Run.Result = statusof.NilIfEmpty("cancelled")
 		}
 	}
 	if run.Leader != "" {

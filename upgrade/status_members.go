@@ -13,12 +13,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // memberStatus describes v.Members[i]. Details of another member come from its report in poll, and those of this member
 // from the local components.
 func (o *Orchestrator) memberStatus(ctx context.Context, v *decide.View, i int, poll *memberPoll) StatusMember {
-	member := v.StatusMember(v.Members[i])
+	member := statusof.Member(v, v.Members[i])
 	report := poll.reports[member.ID]
 
 	member.Duplicate = slices.Contains(poll.duplicated, member.ID)
@@ -69,7 +70,7 @@ func (o *Orchestrator) addDataAndObservation(v *decide.View, member *StatusMembe
 // addOwnDetails adds the state of the local components to member, which describes this member in the state v.
 func (o *Orchestrator) addOwnDetails(ctx context.Context, v *decide.View, member *StatusMember) {
 	member.CommittingSince = o.turn.CommittingSince()
-	member.Previous = decide.NilIfEmpty(o.binaries.PreviousVersion())
+	member.Previous = statusof.NilIfEmpty(o.binaries.PreviousVersion())
 	member.Revoked = o.trust.Revoked()
 	member.DataObstacle = o.checker.DataObstacle(ctx)
 	member.ProgramPath = o.started.Program.Path

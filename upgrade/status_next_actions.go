@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // offeredActions returns the commands that an operator may use now: those of nextActions, adjusted for a restart and
@@ -37,7 +38,7 @@ func nextActions(v *decide.View, status *Status, duplicated []string) []string {
 	// Offer a rollback if it would change something, and would not merely continue a failed rollback.
 	rollbackHasEffect := len(status.Rollback.Members) > 0 || rollbackDue
 	canRollBack := rollbackHasEffect && !v.ResumesRollback()
-	actions := decide.Actions(run, canCommit, canRollBack)
+	actions := statusof.Actions(run, canCommit, canRollBack)
 
 	if resumeOverrules(run, status.Alarms) && len(actions) > 0 {
 		actions = decide.Union([]string{"resume"}, actions)

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // stateUnknown is the state of a member in a stale status, if only its report in the record could tell.
@@ -100,15 +101,15 @@ func (o *Orchestrator) staleStatus(found *outage, refusal *Refusal, since time.T
 		Revision:       run.Rev,
 		Product:        o.started.Identity.Product,
 		Status:         cmp.Or(string(run.Status), "none"),
-		Phase:          decide.NilIfEmpty(decide.PhaseOf(run)),
-		FinalState:     decide.NilIfEmpty(run.FinalState),
+		Phase:          statusof.NilIfEmpty(statusof.Phase(run)),
+		FinalState:     statusof.NilIfEmpty(run.FinalState),
 		Versions:       map[string]int{},
-		Paused:         decide.Paused(run),
+		Paused:         statusof.Pause(run),
 		Transcript:     api.StatusTranscript{Total: run.Lines, Lines: append([]tracking.Line{}, run.Log...)},
 		Actions:        []string{},
 		ProgramPath:    o.started.Program.Path,
 		RollingRestart: run.Restart,
-		Fleet:          v.StatusFleet(),
+		Fleet:          statusof.Fleet(&v),
 	}
 
 	s.Waiting = &tracking.Waiting{Reason: refusal.Reason, Member: o.self, Because: []string{}, Since: since,
@@ -118,10 +119,10 @@ func (o *Orchestrator) staleStatus(found *outage, refusal *Refusal, since time.T
 	}
 
 	if run.ID != "" {
-		s.Run = v.StatusRun()
+		s.Run = statusof.Run(&v)
 		s.Run.BackTo = nil // it depends on the reports of all members
 		if wasCancelled(run) {
-			s.Run.Result = decide.NilIfEmpty("cancelled")
+			s.Run.Result = statusof.NilIfEmpty("cancelled")
 		}
 	}
 
@@ -138,7 +139,7 @@ func (o *Orchestrator) staleStatus(found *outage, refusal *Refusal, since time.T
 // staleMember describes m during an outage. The state of another member is then known only if the run itself shows its
 // turn or its failure.
 func (o *Orchestrator) staleMember(v *decide.View, m cluster.Member) StatusMember {
-	member := v.StatusMember(m)
+	member := statusof.Member(v, m)
 	member.Silent = o.peers.WhyUnreachable(m)
 	member.Expected = ""
 

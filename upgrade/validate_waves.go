@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/forecast"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
@@ -54,7 +55,7 @@ func planWaves(v decide.View, rules tracking.Rules, opt api.CheckOptions, pendin
 	}
 	v = v.Without(opt.Forget)
 	rules.AllowOutage = opt.AllowOutage
-	waves := v.PlanWaves(rules, included)
+	waves := forecast.PlannedWaves(&v, rules, included)
 
 	// FetchByWave is a rollout setting, so waves is not nil if it is set.
 	if rules.Rollout.FetchByWave {

@@ -110,7 +110,7 @@ func updatedReport(report runstate.Report, answer *peerapi.Report) runstate.Repo
 // answers holds the other members' reports, as returned by Versions, and own checks this member.
 func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]peerapi.Report,
 	own *health.Monitor) (ids []string) {
-	pausedBetweenTurns := decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0
+	pausedBetweenTurns := decide.Paused(&v.Run) && len(v.Run.Turns) == 0
 	if v.Run.Status == tracking.Staged || pausedBetweenTurns { // the run is idle
 		answers = o.askEveryHealthyMember(ctx, v)
 	} else if decide.UnderWay(&v.Run) {

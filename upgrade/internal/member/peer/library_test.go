@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/statusof"
 )
 
 // The record has the report of a current process, but the member has been rolled back since.
@@ -37,7 +38,7 @@ func TestAnswerReplacesTheLibraryVersion(t *testing.T) {
 			others.ProbeUnhealthy(t.Context(), &v, nil, peer.IsReady)
 		}
 
-		if got := v.StatusMember(v.Members[1]).LibraryVersion; got != test.want {
+		if got := statusof.Member(&v, v.Members[1]).LibraryVersion; got != test.want {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}
@@ -64,7 +65,7 @@ func TestLibraryVersionOfAMemberThatWasNotAsked(t *testing.T) {
 	}
 	for _, test := range tests {
 		v := pair(test.report)
-		if got := v.StatusMember(v.Members[1]).LibraryVersion; got != test.want {
+		if got := statusof.Member(&v, v.Members[1]).LibraryVersion; got != test.want {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}

@@ -105,7 +105,7 @@ func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err 
 	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*runstate.Run, error) {
 		current := v.Run.Restart
 		if id == "" {
-			found = situation.CancelsRestart(current, v.Run.Status == tracking.Working, v.Waiting())
+			found = situation.CancelsRestart(current, v.Run.Status == tracking.Working, v.RunWait())
 		} else {
 			found = current.InProgress() && id == current.ID
 		}

@@ -19,26 +19,26 @@ import (
 
 // warrantsAlarm reports whether the new version performs badly enough to raise the canary alarm, which pauses an
 // upgrade: it is degraded on the leader or by crashes, or on at least a quarter of the members with a verdict.
-func (c verdictCount) warrantsAlarm() bool {
+func (c VerdictCount) warrantsAlarm() bool {
 	if c.leader {
 		return true
 	}
-	if len(c.degraded) == 0 {
+	if len(c.Degraded) == 0 {
 		return false
 	}
-	if c.first != nil && c.first.Crashes > 0 {
+	if c.First != nil && c.First.Crashes > 0 {
 		return true
 	}
 
 	// A single slow member is not enough, because a large fleet nearly always has one.
-	return limits.AlarmOneIn*len(c.degraded) >= c.judged
+	return limits.AlarmOneIn*len(c.Degraded) >= c.judged
 }
 
 // alarmText describes the first degraded member, and how many members are degraded.
-func (c verdictCount) alarmText() string {
-	text := fmt.Sprintf("on %s, %s %s", c.first.Member, c.first.Version, c.first.Text)
+func (c VerdictCount) alarmText() string {
+	text := fmt.Sprintf("on %s, %s %s", c.First.Member, c.First.Version, c.First.Text)
 	if c.judged > 1 {
-		text += fmt.Sprintf("; %d of %d judged members are degraded", len(c.degraded), c.judged)
+		text += fmt.Sprintf("; %d of %d judged members are degraded", len(c.Degraded), c.judged)
 	}
 	return text
 }
@@ -91,14 +91,14 @@ func (v *View) updateOwnAlarm() Step {
 
 	previous := v.Run.Analyzed()
 	runOver := v.Run.Status != tracking.Working
-	updated, run := v.nextAlarm(previous, v.analysisOf, v.alarmOverruled(), runOver)
+	updated, run := v.nextAlarm(previous, v.AnalysisOf, v.alarmOverruled(), runOver)
 	if run == nil { // nothing has changed
 		return Step{}
 	}
 
 	// The alarm stops holding the run when it ends, or when the release is no worse than the one that it replaces.
 	ended := previous.Alarm != "" && updated.Alarm == ""
-	resumes := v.pausedForAlarm() && (ended || isOnlyWorseThanLastGood(updated.Evidence))
+	resumes := v.PausedForAlarm() && (ended || isOnlyWorseThanLastGood(updated.Evidence))
 
 	if ended || resumes {
 		// The alarm no longer holds the run. Held stays set only to record that an operator has overruled the alarm.
@@ -137,7 +137,7 @@ func ofCrashes(a runstate.RunAnalysis) bool { return a.Evidence != nil && a.Evid
 // It returns the new analysis, and a draft of the run with any transcript line. The draft is nil if nothing has
 // changed.
 func (v *View) nextAlarm(
-	previous runstate.RunAnalysis, verdict verdicts, overruled, runOver bool,
+	previous runstate.RunAnalysis, verdict Verdicts, overruled, runOver bool,
 ) (runstate.RunAnalysis, *runstate.Run) {
 	updated := withAccepted(previous, overruled)
 	count, hasNewFinding := v.countForAlarm(updated, verdict)
@@ -148,7 +148,7 @@ func (v *View) nextAlarm(
 	anotherAlarm := overruled && hasNewFinding
 	if firstAlarm || anotherAlarm {
 		// An operator's acceptance of some findings lapses when the run ends.
-		lapsed := runOver && acceptedOnlyDuringRun(count.first)
+		lapsed := runOver && acceptedOnlyDuringRun(count.First)
 
 		// Held keeps the alarm from pausing the run again. A new finding or a lapsed acceptance clears it.
 		updated.Held = previous.Held && !hasNewFinding && !lapsed
@@ -177,23 +177,23 @@ func acceptedOnlyDuringRun(evidence *tracking.Analysis) bool {
 // count summarizes the members' verdicts. hasNewFinding means that count covers findings that no operator has accepted.
 // endReason is set if the alarm is about to end.
 func refreshAnalysis(
-	state *runstate.RunAnalysis, count verdictCount, verdict verdicts, hasNewFinding bool, endReason string,
+	state *runstate.RunAnalysis, count VerdictCount, verdict Verdicts, hasNewFinding bool, endReason string,
 ) (changed bool) {
 	// An active alarm gains the newly degraded members.
 	if state.Alarm != "" {
-		degraded := addDegraded(state.Degraded, count.degraded)
+		degraded := addDegraded(state.Degraded, count.Degraded)
 		changed = len(degraded) > len(state.Degraded)
 		state.Degraded = degraded
 	}
 
-	// Choose a replacement for the stored evidence. The candidate is count.first, the result that the count has picked.
+	// Choose a replacement for the stored evidence. The candidate is count.First, the result that the count has picked.
 	alarmContinues := state.Alarm != "" && endReason == ""
-	replacement := newerEvidence(state.Evidence, count.first, verdict, alarmContinues)
+	replacement := newerEvidence(state.Evidence, count.First, verdict, alarmContinues)
 
 	// New findings must get into the stored evidence. The status shows them, but an operator who overrules the alarm
 	// accepts only the stored ones.
-	if hasNewFinding && replacesFindings(count.first, state.Evidence) {
-		replacement = count.first
+	if hasNewFinding && replacesFindings(count.First, state.Evidence) {
+		replacement = count.First
 	}
 	if replacement == nil {
 		return changed
@@ -203,11 +203,11 @@ func refreshAnalysis(
 }
 
 // raiseAlarm returns state with an alarm for the degraded members in count, and a draft of the run that reports it.
-func (v *View) raiseAlarm(state runstate.RunAnalysis, count verdictCount) (runstate.RunAnalysis, *runstate.Run) {
+func (v *View) raiseAlarm(state runstate.RunAnalysis, count VerdictCount) (runstate.RunAnalysis, *runstate.Run) {
 	state.Alarm = count.alarmText()
 	state.AlarmAt = v.Now
-	state.Evidence = withoutSeries(count.first)
-	state.Degraded = addDegraded(nil, count.degraded)
+	state.Evidence = withoutSeries(count.First)
+	state.Degraded = addDegraded(nil, count.Degraded)
 
 	run := v.draftKeepingWait()
 	run.Add(v.Now, "", "canary.alarm", state.Alarm)
@@ -221,10 +221,10 @@ func (v *View) draftKeepingWait() *runstate.Run {
 	return &r
 }
 
-// addDegraded returns listed with the members in more, up to maxListed.
+// addDegraded returns listed with the members in more, up to MaxListed.
 func addDegraded(listed, more []string) []string {
 	for _, id := range more {
-		if len(listed) < maxListed && !slices.Contains(listed, id) {
+		if len(listed) < MaxListed && !slices.Contains(listed, id) {
 			listed = append(slices.Clip(listed), id)
 		}
 	}
@@ -232,8 +232,8 @@ func addDegraded(listed, more []string) []string {
 }
 
 // newerEvidence returns the canary result that replaces shown, the one that operators see now, or nil if shown stays.
-// candidate is the result that countVerdicts has picked among the current verdicts. Either may be nil.
-func newerEvidence(shown, candidate *tracking.Analysis, verdict verdicts, alarmContinues bool) *tracking.Analysis {
+// candidate is the result that CountVerdicts has picked among the current verdicts. Either may be nil.
+func newerEvidence(shown, candidate *tracking.Analysis, verdict Verdicts, alarmContinues bool) *tracking.Analysis {
 	if shown == nil {
 		return candidate
 	}
@@ -248,7 +248,7 @@ func newerEvidence(shown, candidate *tracking.Analysis, verdict verdicts, alarmC
 
 // newerVerdictOfShownMember returns the latest result of the member whose result operators see now (shown), if it
 // should replace that one. Otherwise it returns nil.
-func newerVerdictOfShownMember(shown *tracking.Analysis, verdict verdicts, alarmContinues bool) *tracking.Analysis {
+func newerVerdictOfShownMember(shown *tracking.Analysis, verdict Verdicts, alarmContinues bool) *tracking.Analysis {
 	latest := verdict(shown.Member)
 	if latest == nil || !supersedes(latest.Verdict, shown.Verdict) {
 		return nil
@@ -288,7 +288,7 @@ func (v *View) inUse(version string) bool {
 	if v.Fleet && v.Run.Fleet.Target.Version == version {
 		return true
 	}
-	return v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
+	return v.anyMember(func(id string) bool { return v.RunningVersion(id) == version })
 }
 
 // supersedes reports whether a member's new canary verdict replaces its old one in the result that the run keeps for

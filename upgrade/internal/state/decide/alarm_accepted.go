@@ -73,7 +73,7 @@ func isNew(accepted runstate.RunAnalysis, result *tracking.Analysis) bool {
 }
 
 // where returns verdicts in which a degraded member counts as passed, unless counts is true for its result.
-func (all verdicts) where(counts func(*tracking.Analysis) bool) verdicts {
+func (all Verdicts) where(counts func(*tracking.Analysis) bool) Verdicts {
 	return func(id string) *tracking.Analysis {
 		result := all(id)
 		degraded := result != nil && result.Verdict == tracking.VerdictDegraded
@@ -89,36 +89,36 @@ func (all verdicts) where(counts func(*tracking.Analysis) bool) verdicts {
 
 // countForAlarm summarizes the members' verdicts for an alarm. A finding is new unless an operator has accepted it, as
 // recorded in accepted. If the new findings warrant an alarm on their own, only those are counted, and hasNew is true.
-// The count's field first is the result that becomes the alarm's evidence.
-func (v *View) countForAlarm(accepted runstate.RunAnalysis, verdict verdicts) (_ verdictCount, hasNew bool) {
-	all := v.countVerdicts(verdict)
+// The count's field First is the result that becomes the alarm's evidence.
+func (v *View) countForAlarm(accepted runstate.RunAnalysis, verdict Verdicts) (_ VerdictCount, hasNew bool) {
+	all := v.CountVerdicts(verdict)
 	if !all.warrantsAlarm() {
 		return all, false
 	}
 
 	// Try the new findings against the previous binary first, because only they can hold the run.
 	newFindings := verdict.where(func(a *tracking.Analysis) bool { return isNew(accepted, a) })
-	if count := v.countVerdicts(newFindings.where(isWorseThanPrevious)); count.warrantsAlarm() {
+	if count := v.CountVerdicts(newFindings.where(isWorseThanPrevious)); count.warrantsAlarm() {
 		return count, true
 	}
 
 	// The new findings may warrant an alarm only together with those against the last good version. Such an alarm must
 	// not hold the run, so its evidence is a finding against the last good version.
-	if count := v.countVerdicts(newFindings); count.warrantsAlarm() {
-		count.first = v.countVerdicts(newFindings.where(isOnlyWorseThanLastGood)).first
+	if count := v.CountVerdicts(newFindings); count.warrantsAlarm() {
+		count.First = v.CountVerdicts(newFindings.where(isOnlyWorseThanLastGood)).First
 		return count, true
 	}
 
 	// The new findings alone warrant no alarm, so the evidence is an accepted finding.
-	all.first = v.acceptedEvidence(accepted, verdict)
+	all.First = v.acceptedEvidence(accepted, verdict)
 	return all, false
 }
 
 // acceptedEvidence picks the evidence for an alarm among the findings that an operator has accepted. A new finding that
 // affects too few members must not become the evidence, or it would count as accepted too.
-func (v *View) acceptedEvidence(accepted runstate.RunAnalysis, verdict verdicts) *tracking.Analysis {
+func (v *View) acceptedEvidence(accepted runstate.RunAnalysis, verdict Verdicts) *tracking.Analysis {
 	onlyAccepted := verdict.where(func(a *tracking.Analysis) bool { return !isNew(accepted, a) })
-	return v.countVerdicts(onlyAccepted).first
+	return v.CountVerdicts(onlyAccepted).First
 }
 
 // isWorseThanPrevious reports whether the finding in result comes from a comparison with the member's previous binary.

@@ -37,7 +37,7 @@ const alarmEnded = "the alarm of the canary analysis has ended: "
 // count summarizes the members' current verdicts. overruled means that an operator has overruled the alarm. runOver
 // means that the release's run is not in progress.
 func (v *View) whyAlarmEnds(
-	state runstate.RunAnalysis, count verdictCount, verdict verdicts, overruled, runOver bool,
+	state runstate.RunAnalysis, count VerdictCount, verdict Verdicts, overruled, runOver bool,
 ) string {
 	if state.Alarm == "" || state.Evidence == nil || count.warrantsAlarm() {
 		return ""
@@ -63,7 +63,7 @@ func (v *View) whyAlarmEnds(
 
 // recoveredFromAlarm reports whether the release is known to have recovered from alarm, which must have evidence. count
 // summarizes the current verdicts.
-func (v *View) recoveredFromAlarm(alarm runstate.RunAnalysis, count verdictCount, verdictOf verdicts) bool {
+func (v *View) recoveredFromAlarm(alarm runstate.RunAnalysis, count VerdictCount, verdictOf Verdicts) bool {
 	evidence := alarm.Evidence
 	if evidence.Final { // the failure is of a kind that cannot recover
 		return false
@@ -95,22 +95,22 @@ func degradedDuringAlarm(alarm runstate.RunAnalysis) []string {
 	return alarm.Degraded
 }
 
-// lostVerdict reports whether a member has lost its verdict or has rolled back, so that a verdictCount omits it.
-func (verdict verdicts) lostVerdict(id string) bool {
+// lostVerdict reports whether a member has lost its verdict or has rolled back, so that a VerdictCount omits it.
+func (verdict Verdicts) lostVerdict(id string) bool {
 	latest := verdict(id)
 	return latest == nil || latest.Verdict == tracking.VerdictFailed
 }
 
 // crashesAreOver reports whether those of the crashed members that have lost their verdicts count as recovered. They do
 // once they no longer run the release, and ObservationTime has passed since the evidence of the alarm.
-func (v *View) crashesAreOver(evidence *tracking.Analysis, crashed []string, verdict verdicts) bool {
+func (v *View) crashesAreOver(evidence *tracking.Analysis, crashed []string, verdict Verdicts) bool {
 	for _, id := range crashed {
 		if !verdict.lostVerdict(id) {
 			continue
 		}
 
 		_, listed := v.MemberOf(id)
-		runsRelease := listed && v.runningVersion(id) == evidence.Version
+		runsRelease := listed && v.RunningVersion(id) == evidence.Version
 		if runsRelease || v.Now.Sub(evidence.At) < limits.ObservationTime {
 			return false
 		}
@@ -120,15 +120,15 @@ func (v *View) crashesAreOver(evidence *tracking.Analysis, crashed []string, ver
 
 // warrantsAlarmWithLost is like warrantsAlarm, but members of onceDegraded that have lost their verdicts still count as
 // degraded. The release may have killed them, and their replacements are not judged.
-func (c verdictCount) warrantsAlarmWithLost(onceDegraded []string, verdict verdicts) bool {
+func (c VerdictCount) warrantsAlarmWithLost(onceDegraded []string, verdict Verdicts) bool {
 	for _, id := range onceDegraded {
 		if !verdict.lostVerdict(id) {
 			continue
 		}
-		if len(onceDegraded) == maxListed {
+		if len(onceDegraded) == MaxListed {
 			return true // the list is full, so it may omit more such members
 		}
-		c.degraded = append(c.degraded, id)
+		c.Degraded = append(c.Degraded, id)
 		c.judged++
 	}
 	return c.warrantsAlarm()

@@ -2,7 +2,6 @@ package decide
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -98,7 +97,7 @@ func (v *View) alarmsOfReleasesInUse() []api.Alarm {
 
 		// Refresh the text, whose member counts date from when the alarm was raised.
 		accepted := acceptedOf(&v.Run, alarm.Version)
-		count, _ := v.countForAlarm(accepted, v.verdictsOn(alarm.Version))
+		count, _ := v.countForAlarm(accepted, v.VerdictsOn(alarm.Version))
 		if count.warrantsAlarm() {
 			alarm.Text = count.alarmText()
 		}
@@ -114,36 +113,9 @@ func (v *View) alarmsOfMembers(answers map[string]peerapi.Report) []api.Alarm {
 		id := string(member.ID)
 		report, asked := answers[id]
 		if !asked && UnderWay(&v.Run) { // fall back to its report in the record
-			report = peerapi.Report{Member: id, Version: v.runningVersion(id), Damaged: v.standing(id).Damaged}
+			report = peerapi.Report{Member: id, Version: v.RunningVersion(id), Damaged: v.Standing(id).Damaged}
 		}
 		alarms = append(alarms, situation.MemberAlarms(&report)...)
 	}
 	return alarms
-}
-
-// CheckAlarms returns a pre-upgrade warning if there are alarms, because the next upgrade changes the default
-// rollback target. Otherwise it returns nil.
-func (v *View) CheckAlarms(alarms []api.Alarm) []api.Check {
-	if len(alarms) == 0 {
-		return nil
-	}
-
-	// Only the text of a canary alarm is shown, since another may quote an error of the application.
-	first := alarms[0]
-	title := first.Member + " has a " + first.Source + " alarm"
-	if first.Source == situation.AlarmCanary {
-		title = "Canary analysis has raised an alarm: " + strings.TrimSuffix(first.Text, ".")
-	}
-
-	return []api.Check{{
-		ID:        api.CheckAlarm,
-		Member:    v.Self,
-		Severity:  api.Warning,
-		Skippable: true,
-		Result:    api.Fail,
-		At:        v.Now,
-		Title:     title + ".",
-		Why:       "after the next upgrade, only rollback --to reaches the version before that release",
-		Fix:       api.Fix{Text: "run status for the evidence; then roll back, or install a release that fixes it"},
-	}}
 }

@@ -17,7 +17,7 @@ func (v *View) updateEarlierAlarms() Step {
 
 	alarms := v.earlierAlarmCandidates()
 	for i, previous := range alarms {
-		next, run := v.nextAlarm(previous, v.verdictsOn(VersionOf(previous)), previous.Held, runOver)
+		next, run := v.nextAlarm(previous, v.VerdictsOn(VersionOf(previous)), previous.Held, runOver)
 		neverRaised := previous.Alarm == "" && next.Alarm == ""
 		if run == nil || neverRaised {
 			continue

@@ -31,8 +31,8 @@ func (v *View) OverruleAlarms(by string) *runstate.Run {
 	return &run
 }
 
-// pausedForAlarm reports whether the run is paused by canary analysis, rather than by an operator or the update policy.
-func (v *View) pausedForAlarm() bool {
+// PausedForAlarm reports whether the run is paused by canary analysis, rather than by an operator or the update policy.
+func (v *View) PausedForAlarm() bool {
 	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
 }
 
@@ -45,7 +45,7 @@ func (v *View) alarmHolds() bool {
 
 	// The alarm does not hold if the version being replaced (From) can no longer read a fleet's shared data, because
 	// the members that run it would stay out of service.
-	if v.tooOld(v.Run.From) {
+	if v.TooOldForData(v.Run.From) {
 		return false
 	}
 
@@ -69,7 +69,7 @@ func (v *View) alarmHolds() bool {
 // crashesHoldRun reports whether an alarm that lists the given number of crashed members holds the run. They must be a
 // quarter of the upgraded members, or fill the alarm's list, in which case their true number is unknown.
 func (v *View) crashesHoldRun(crashed int) bool {
-	return crashed == maxListed || limits.AlarmOneIn*crashed >= v.countUpgraded(v.Members)
+	return crashed == MaxListed || limits.AlarmOneIn*crashed >= v.CountUpgraded(v.Members)
 }
 
 // alarmOverruled reports whether an operator has resumed the run in spite of a canary alarm: the alarm has paused the
@@ -95,7 +95,7 @@ func (v *View) holdFinally(member string, asLeader bool, text string) Step {
 
 	state := withAccepted(v.Run.Analyzed(), v.alarmOverruled())
 	state.Evidence = evidence
-	state.Alarm = verdictCount{first: evidence}.alarmText()
+	state.Alarm = VerdictCount{First: evidence}.alarmText()
 	state.AlarmAt = v.Now
 	state.Degraded = []string{member}
 	state.Held = false // so that the alarm pauses the run again

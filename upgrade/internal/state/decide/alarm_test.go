@@ -43,13 +43,13 @@ func TestMembersThatAreGoneKeepTheAlarm(t *testing.T) {
 	}{
 		{passed: 3, gone: 1, wantEnds: false},
 		{passed: 4, gone: 1, wantEnds: true},
-		{passed: 1400, gone: maxListed - 1, wantEnds: true},
-		{passed: 1400, gone: maxListed, wantEnds: false},
+		{passed: 1400, gone: MaxListed - 1, wantEnds: true},
+		{passed: 1400, gone: MaxListed, wantEnds: false},
 	} {
 		v := alarmed(c.passed, c.gone)
 		const overruled, runOver = false, true
 
-		why := v.whyAlarmEnds(v.Run.Analysis, v.countVerdicts(v.analysisOf), v.analysisOf, overruled, runOver)
+		why := v.whyAlarmEnds(v.Run.Analysis, v.CountVerdicts(v.AnalysisOf), v.AnalysisOf, overruled, runOver)
 
 		if ends := why != ""; ends != c.wantEnds {
 			t.Errorf("%d passed, %d gone: alarm ends = %t (%q), want %t", c.passed, c.gone, ends, why, c.wantEnds)

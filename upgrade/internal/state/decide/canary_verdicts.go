@@ -38,7 +38,7 @@ func (v *View) analysisUnreported() bool {
 	if !sameCanaryResult(analysisIn(v.Reports[v.Self]), latest) {
 		return true
 	}
-	return UnderWay(&v.Run) && crashesIn(v.Reports[v.Self]) != v.Local.Crashes
+	return UnderWay(&v.Run) && CrashesIn(v.Reports[v.Self]) != v.Local.Crashes
 }
 
 // sameCanaryResult reports whether a and b have the same time, verdict and main finding, or are both nil.
@@ -49,8 +49,8 @@ func sameCanaryResult(a, b *tracking.Analysis) bool {
 	return a.At.Equal(b.At) && a.Verdict == b.Verdict && MainFinding(a) == MainFinding(b)
 }
 
-// crashesIn returns the number of crashes in r, or 0 if an earlier process has reported it.
-func crashesIn(r runstate.Report) int {
+// CrashesIn returns the number of crashes in r, or 0 if an earlier process has reported it.
+func CrashesIn(r runstate.Report) int {
 	if r.CrashesOf != r.Boot {
 		return 0
 	}
@@ -80,8 +80,8 @@ func (v *View) ReportAnalysis(report *runstate.Report) {
 	report.AnalysisOf = v.Boot
 }
 
-// analysisOf returns a member's canary result for this run, or nil if the member has none or is unhealthy.
-func (v *View) analysisOf(id string) *tracking.Analysis {
+// AnalysisOf returns a member's canary result for this run, or nil if the member has none or is unhealthy.
+func (v *View) AnalysisOf(id string) *tracking.Analysis {
 	result := analysisIn(v.Reports[id])
 	matches := result != nil && result.Run == v.Run.Chain() && result.Member == id
 	if !matches || !v.Healthy(id) {
@@ -90,11 +90,11 @@ func (v *View) analysisOf(id string) *tracking.Analysis {
 	return result
 }
 
-// verdicts returns a member's canary result on one release, or nil if it has none.
-type verdicts func(id string) *tracking.Analysis
+// Verdicts returns a member's canary result on one release, or nil if it has none.
+type Verdicts func(id string) *tracking.Analysis
 
-// verdictsOn is like analysisOf, for the results on version from any run.
-func (v *View) verdictsOn(version string) verdicts {
+// VerdictsOn is like AnalysisOf, for the results on version from any run.
+func (v *View) VerdictsOn(version string) Verdicts {
 	return func(id string) *tracking.Analysis {
 		result := analysisIn(v.Reports[id])
 		matches := result != nil && result.Version == version && result.Member == id
@@ -105,19 +105,19 @@ func (v *View) verdictsOn(version string) verdicts {
 	}
 }
 
-// A verdictCount summarizes the canary results of all members.
-type verdictCount struct {
+// A VerdictCount summarizes the canary results of all members.
+type VerdictCount struct {
 	judged   int                // number of members that have passed or are degraded
-	degraded []string           // IDs of the degraded members
+	Degraded []string           // IDs of the degraded members
 	leader   bool               // a member is degraded in its role as the leader
-	first    *tracking.Analysis // result of the first degraded member, or else of one that has had its turn
-	failed   *tracking.Analysis // result of a member that has rolled back
+	First    *tracking.Analysis // result of the first degraded member, or else of one that has had its turn
+	Failed   *tracking.Analysis // result of a member that has rolled back
 }
 
-// countVerdicts summarizes the canary results of all healthy members, to decide whether to raise the alarm. It also
+// CountVerdicts summarizes the canary results of all healthy members, to decide whether to raise the alarm. It also
 // picks the result to show to operators, preferably a degraded one.
-func (v *View) countVerdicts(resultOf verdicts) verdictCount {
-	var count verdictCount
+func (v *View) CountVerdicts(resultOf Verdicts) VerdictCount {
+	var count VerdictCount
 	for _, member := range v.Members {
 		id := string(member.ID)
 		result := resultOf(id)
@@ -127,35 +127,35 @@ func (v *View) countVerdicts(resultOf verdicts) verdictCount {
 
 		switch result.Verdict {
 		case tracking.VerdictFailed:
-			count.failed = result
-			continue // a failed trial is kept apart: it is neither counted nor a candidate for count.first
+			count.Failed = result
+			continue // a failed trial is kept apart: it is neither counted nor a candidate for count.First
 		case tracking.VerdictDegraded:
-			count.countDegraded(id, result) // also puts a degraded result in count.first, the result to show
+			count.countDegraded(id, result) // also puts a degraded result in count.First, the result to show
 		case tracking.VerdictPassed:
 			count.judged++
 		}
 
 		// While no result is degraded, show the most informative one from a member that has had its turn.
-		if betterEvidence(result, count.first) && v.TurnResult(id) != nil {
-			count.first = result
+		if betterEvidence(result, count.First) && v.TurnResult(id) != nil {
+			count.First = result
 		}
 	}
 	return count
 }
 
 // countDegraded adds the degraded result of member id to c.
-func (c *verdictCount) countDegraded(id string, result *tracking.Analysis) {
+func (c *VerdictCount) countDegraded(id string, result *tracking.Analysis) {
 	// Show the member with the most crashes, or else the leader, or else the first.
 	switch {
-	case len(c.degraded) == 0:
-		c.first = result
-	case result.Crashes > c.first.Crashes:
-		c.first = result
-	case result.Leader && c.first.Crashes == 0:
-		c.first = result
+	case len(c.Degraded) == 0:
+		c.First = result
+	case result.Crashes > c.First.Crashes:
+		c.First = result
+	case result.Leader && c.First.Crashes == 0:
+		c.First = result
 	}
 
-	c.degraded = append(c.degraded, id)
+	c.Degraded = append(c.Degraded, id)
 	c.judged++
 	if result.Leader {
 		c.leader = true
@@ -201,7 +201,7 @@ func (v *View) judgedByClients() bool {
 	}
 
 	return v.anyMember(func(id string) bool {
-		result := v.analysisOf(id)
+		result := v.AnalysisOf(id)
 		return result != nil && restsOnRequests(result) && v.TurnResult(id) != nil
 	})
 }
@@ -223,7 +223,7 @@ func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
 	}
 
 	for i, id := range due {
-		if v.checkResult(id).Traffic && !v.isLeader(id) {
+		if v.CheckResult(id).Traffic && !v.IsLeader(id) {
 			return slices.Concat([]string{id}, due[:i], due[i+1:]), true
 		}
 	}
@@ -233,7 +233,7 @@ func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
 // firstWaveEndsUntested reports whether the first wave is over, and canary analysis has yet to judge the release on
 // client requests. It is false for a release that reports no analysis at all, which no further canary could judge.
 func (v *View) firstWaveEndsUntested() bool {
-	wave := v.wave()
+	wave := v.CurrentWave()
 	inFirstWave := v.InWaves() && wave.Number == 1
 	waveOver := wave.Ended >= wave.Size && len(v.Run.Turns) == 0
 	if !inFirstWave || !waveOver {
@@ -268,4 +268,17 @@ func analysisWait(turn tracking.Turn, rejoin *runstate.Rejoin) *tracking.Waiting
 		Owner:   "when it is accepted at the latest, unless it fails",
 		Do:      "nothing",
 	}
+}
+
+// statusMayShow reports whether the status may show own, the local member's canary result, as the evidence.
+func (v *View) statusMayShow(own *tracking.Analysis) bool {
+	if v.Local.OnTrial || own.Verdict == tracking.VerdictDegraded || own.Verdict == tracking.VerdictFailed {
+		return true
+	}
+	if own.Run != v.Run.Chain() {
+		return false
+	}
+
+	shown := v.Run.Analyzed().Evidence
+	return betterEvidence(own, shown) || shown.Member == v.Self
 }

@@ -102,7 +102,7 @@ func (v *View) checkRunCommittable() error {
 // checkMemberCommittable returns a refusal unless member id is known to run the local member's version, and has passed
 // its trial.
 func (v *View) checkMemberCommittable(id string) error {
-	version := v.runningVersion(id)
+	version := v.RunningVersion(id)
 	mayBeStale := v.Run.Status == tracking.None && !v.Healthy(id) // without a run, reports are not kept up to date
 	if version == "" || mayBeStale {
 		return refuseEarlyCommit(id, id+" has not reported its version")
@@ -145,7 +145,7 @@ func refuseEarlyCommit(member, why string) *api.Refusal {
 func (v *View) oneVersion() bool {
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if v.runningVersion(id) != v.Local.Version || !v.Healthy(id) {
+		if v.RunningVersion(id) != v.Local.Version || !v.Healthy(id) {
 			return false
 		}
 	}

@@ -14,8 +14,8 @@ import (
 // process. So before a step that relies on other members, the loop asks those that [View.Witnesses] names, sets
 // Local.Unconfirmed, and decides again.
 
-// standing returns the condition that a member's current process has reported, such as being stalled or damaged.
-func (v *View) standing(id string) runstate.Standing {
+// Standing returns the condition that a member's current process has reported, such as being stalled or damaged.
+func (v *View) Standing(id string) runstate.Standing {
 	if id == v.Self {
 		return v.Local.Standing
 	}
@@ -46,8 +46,8 @@ func (v *View) standingUnreported() bool {
 	return UnderWay(&v.Run) && StandingIn(v.Reports[v.Self]) != v.Local.Standing
 }
 
-// stalled reports whether a member has reported that it stopped applying the log.
-func (v *View) stalled(id string) bool { return v.standing(id).Stalled }
+// Stalled reports whether a member has reported that it stopped applying the log.
+func (v *View) Stalled(id string) bool { return v.Standing(id).Stalled }
 
 // Witnesses returns the other members that must confirm that they are applying the log before step is taken. transfer
 // reports whether step leads to a leadership transfer.
@@ -83,7 +83,7 @@ func (v *View) Witnesses(step Step) (members []cluster.Member, transfer bool) {
 			// A rollback may be the fix for a member that does not apply the log.
 		case turn.State == tracking.Accepted && before.State != tracking.Accepted:
 			accepted = append(accepted, turn.Member)
-		case leadsToRestart(before, &turn) && v.holdsQuorum(turn.Member):
+		case leadsToRestart(before, &turn) && v.HoldsQuorum(turn.Member):
 			restartsVoter = true
 		}
 	}
@@ -158,12 +158,12 @@ func (v *View) newlyReliesOnVoters(turn tracking.Turn) bool {
 	}
 
 	// A large cluster that needs no quorum may have hundreds of voters, which are too many to ask at every step.
-	return v.holdsQuorum(turn.Member) || len(v.Members) <= LargeCluster
+	return v.HoldsQuorum(turn.Member) || len(v.Members) <= LargeCluster
 }
 
 // lagReason returns why a member that looks healthy cannot be relied on, as a phrase to follow its ID, or "" if it can.
 func (v *View) lagReason(id string) string {
-	if v.stalled(id) {
+	if v.Stalled(id) {
 		return HasStalled
 	}
 	return v.Local.Unconfirmed[id]
@@ -175,10 +175,10 @@ const HasStalled = "has stopped applying the log"
 // laggingVoterWait returns a wait reason if another voter's lack of progress keeps member from passing gate in an
 // upgrade, and otherwise nil.
 func (v *View) laggingVoterWait(gate, member string) *tracking.Waiting {
-	if v.Run.Kind == tracking.KindRollback || !v.holdsQuorum(member) {
+	if v.Run.Kind == tracking.KindRollback || !v.HoldsQuorum(member) {
 		return nil
 	}
-	if v.stalled(member) {
+	if v.Stalled(member) {
 		return nil // a stalled member is of no use to the cluster, so it may restart
 	}
 

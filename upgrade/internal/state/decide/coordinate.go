@@ -96,7 +96,7 @@ func (v *View) coordinateWorking() Step {
 		return v.FailRun(v.Draft(), "", reasons.Cancelled, "cancelled"+By(v.Run.CancelledBy))
 	}
 	target := v.Run.Archive.Version
-	if noTurns && v.Run.Kind == tracking.KindRollback && v.tooOld(target) {
+	if noTurns && v.Run.Kind == tracking.KindRollback && v.TooOldForData(target) {
 		return v.FailRun(v.Draft(), "", reasons.DataNotReadable, target+" cannot read the shared data any more")
 	}
 
@@ -159,8 +159,8 @@ func (v View) eachTurn(judge func(View, tracking.Turn) Step) (combined Step) {
 	return combined
 }
 
-// isLeader reports whether the membership lists id as the leader.
-func (v *View) isLeader(id string) bool {
+// IsLeader reports whether the membership lists id as the leader.
+func (v *View) IsLeader(id string) bool {
 	m, _ := v.MemberOf(id)
 	return m.Leader
 }

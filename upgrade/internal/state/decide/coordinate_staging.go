@@ -20,7 +20,7 @@ func (v *View) coordinateStaging() Step {
 
 	participants := v.Participants()
 	holds := func(id string) bool { return v.Holds(v.Reports[id]) }
-	holding := len(memberIDsWhere(participants, holds))
+	holding := len(MemberIDsWhere(participants, holds))
 
 	// Do not depend on a single member's copy while the fleet's store may still get one.
 	onlyCopy := holding == 1 && v.Local.ArchiveUnshared
@@ -82,17 +82,17 @@ func (v *View) stagingRefusal() (id string, lack *runstate.Lack) {
 func (v *View) markStaged(onlyCopy bool) Step {
 	var where string
 	if v.Fleet {
-		holders := memberIDsWhere(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) })
-		lacking := memberIDsWhere(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) })
-		where = namesOrCount(holders)
+		holders := MemberIDsWhere(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) })
+		lacking := MemberIDsWhere(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) })
+		where = NamesOrCount(holders)
 		if len(lacking) > 0 {
-			where += ", not yet on " + list(lacking, " ")
+			where += ", not yet on " + ListNames(lacking, " ")
 		}
 		if onlyCopy {
 			where += ", not yet in the fleet's store"
 		}
 	} else {
-		where = namesOrCount(memberIDs(v.Members))
+		where = NamesOrCount(memberIDs(v.Members))
 	}
 
 	run := v.Draft()

@@ -33,7 +33,7 @@ func (v View) coordinateTurn(turn tracking.Turn) Step {
 	}
 
 	// A turn can be revoked until its member has permission to restart.
-	revocable := !isRestarting(turn) && turn.State != tracking.Accepted
+	revocable := !IsRestarting(turn) && turn.State != tracking.Accepted
 	if revocable && v.hasFatalFailure() {
 		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: another member has failed")
 	}
@@ -107,7 +107,7 @@ func (v *View) coordinateGranted(turn tracking.Turn) Step {
 // coordinateRejoining passes a turn whose new binary is on trial to the health gate, unless the run no longer waits for
 // that trial.
 func (v *View) coordinateRejoining(turn tracking.Turn) Step {
-	if !v.hasRejoinReport(turn) {
+	if !v.HasRejoinReport(turn) {
 		return v.healthGate(turn)
 	}
 
@@ -135,9 +135,9 @@ func (v *View) coordinateAccepted(turn tracking.Turn) Step {
 		return Step{}
 	}
 
-	text := fmt.Sprintf("%s in %s", result.Version, formatDuration(result.Took))
+	text := fmt.Sprintf("%s in %s", result.Version, FormatDuration(result.Took))
 	if result.Away > 0 {
-		text += ", not reachable for " + formatDuration(result.Away)
+		text += ", not reachable for " + FormatDuration(result.Away)
 	}
 	return v.dropTurn(turn.Member, "member.done", text)
 }

@@ -81,6 +81,6 @@
 //	wait_for_committed_hook.go         waiting for the Committed hook
 //	fleet*.go, restart*.go, drain*.go  fleets, rolling restarts, drains
 //	library_version.go                 members whose library is too old
-//	status*.go, plan_order_and_impact.go, waves_forecast.go
-//	                                   the information shown to operators
+//
+// Packages statusof, planning and forecast describe a View for operators.
 package decide

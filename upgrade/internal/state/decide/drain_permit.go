@@ -143,9 +143,9 @@ func (v *View) AsDrainRefusal(err error) error {
 		return drainPending(refusal.Member, refusal.Message)
 	case reasons.QuorumAtRisk:
 		// Waiting helps only if the cluster can spare a member once those that are down have returned.
-		down := v.unhealthyExcept(v.Self)
-		if len(down) > 0 && len(v.indispensable()) == 0 {
-			return drainPending(down[0], refusal.Message+"; no answer from "+nameMembers(down))
+		down := v.UnhealthyExcept(v.Self)
+		if len(down) > 0 && len(v.Indispensable()) == 0 {
+			return drainPending(down[0], refusal.Message+"; no answer from "+NameMembers(down))
 		}
 	}
 	return err
@@ -170,7 +170,7 @@ func (v *View) drainGate(member string) error {
 	if v.Fleet && !v.Healthy(member) {
 		return drainPending(member, member+" does not answer")
 	}
-	if v.leader() == "" {
+	if v.Leader() == "" {
 		return drainPending("", "no leader is known")
 	}
 

@@ -106,17 +106,6 @@ func (v *View) awaitLoadBalancers() Step {
 	return step
 }
 
-// failsHealthRoute reports whether the record shows that a drain has made member fail its health route.
-func (v *View) failsHealthRoute(member string) bool {
-	drain := v.Run.Restart
-	if !v.Drains(member) || drain.Turn == nil {
-		return false
-	}
-
-	inHealthDelay := drain.Turn.Waiting != nil && drain.Turn.Waiting.Reason == reasons.Drained
-	return inHealthDelay || situation.OutOfRotation(drain, member)
-}
-
 // awaitHolder returns the leader's step while an absence is reserved. It ends the drain once the member is back, and
 // until then records what the drain waits for.
 func (v *View) awaitHolder() Step {
@@ -149,7 +138,7 @@ func (v *View) holderWait() *tracking.Waiting {
 			"no other member is drained"
 		wait.Do = "repair the machine of " + holder + ", and start it; or, if it is permanently lost, run cancel"
 	case situation.DrainOverdue(drain, v.Now):
-		timeout := formatDuration(drain.Rules.MemberTimeout)
+		timeout := FormatDuration(drain.Rules.MemberTimeout)
 		wait.Reason = reasons.DrainOverdue
 		wait.Message = fmt.Sprintf("%s has not returned within %s of its drain", holder, timeout)
 		wait.Do = "reboot or repair the machine of " + holder + "; or, if it is not going to stop or return, run cancel"

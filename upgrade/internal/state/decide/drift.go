@@ -16,7 +16,7 @@ func (v *View) Drift(id string) (expected string) {
 		return ""
 	}
 
-	running := v.runningVersion(id)
+	running := v.RunningVersion(id)
 	if running == "" || !v.Healthy(id) {
 		return ""
 	}
@@ -27,7 +27,7 @@ func (v *View) Drift(id string) (expected string) {
 	}
 
 	// Do not ask an operator to install a rejected release.
-	if v.Fleet && v.isRejected(expected) {
+	if v.Fleet && v.IsRejected(expected) {
 		expected = v.latestUsableTarget()
 	}
 	if running == expected {
@@ -43,7 +43,7 @@ func (v *View) versionExpectedOn(id, running string) string {
 	common := v.commonVersionDespiteLostRollback()
 
 	// Every member should have the common version once the last run has finished or was committed.
-	if finished(run) || !run.Committed.IsZero() {
+	if Succeeded(run) || !run.Committed.IsZero() {
 		return common
 	}
 
@@ -74,8 +74,8 @@ func (v *View) commonVersionDespiteLostRollback() string {
 	return recorded
 }
 
-// finished reports whether run completed successfully, even if it has since been removed.
-func finished(run *runstate.Run) bool {
+// Succeeded reports whether run completed successfully, even if it has since been removed.
+func Succeeded(run *runstate.Run) bool {
 	if run.Status == tracking.None {
 		return !run.Ended.IsZero() && run.Reason == ""
 	}
@@ -88,7 +88,7 @@ func commonVersion(run *runstate.Run) string {
 	switch {
 	case len(history) == 1 && !run.Committed.IsZero():
 		return history[0] // a commit reduces the history to the committed version
-	case finished(run):
+	case Succeeded(run):
 		return run.Archive.Version
 	case len(history) > 0:
 		return history[len(history)-1]
@@ -136,8 +136,8 @@ func (v *View) upgradedSinceCommit(id string) bool {
 	}
 
 	// A record from before Run.Ran existed may name an outdated version.
-	running := v.runningVersion(id)
-	if finished(&v.Run) && running == v.Run.Archive.Version {
+	running := v.RunningVersion(id)
+	if Succeeded(&v.Run) && running == v.Run.Archive.Version {
 		return false
 	}
 	return running != committed

@@ -38,15 +38,15 @@ func (v *View) CheckExcludable(forget []string) error {
 				Reason:  reasons.NoSuchMember,
 				Member:  id,
 				Message: "there is no member " + id,
-				Remedy:  "the members are: " + nameMembers(memberIDs(v.Members)),
+				Remedy:  "the members are: " + NameMembers(memberIDs(v.Members)),
 			}
 		}
 	}
 	return nil
 }
 
-// ExcludedAtStart returns the members that the start of the staged upgrade excludes, given those that the request names.
-// Members that the operator excluded when staging stay excluded, unless they can take part by now.
+// ExcludedAtStart returns the members that the start of the staged upgrade excludes, given those that the request
+// names. Members that the operator excluded when staging stay excluded, unless they can take part by now.
 func (v *View) ExcludedAtStart(named []string) []string {
 	if v.Run.Status != tracking.Staged {
 		return named

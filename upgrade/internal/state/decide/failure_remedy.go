@@ -15,7 +15,7 @@ func (v View) remedyFor(member, reason string) string {
 
 	// A member that has timed out after its migration cannot roll back. The advice for a timeout does not fit then,
 	// because a retry would spread that release.
-	migrated := v.irreversible(member) && v.runningVersion(member) == v.Run.Archive.Version
+	migrated := v.Irreversible(member) && v.RunningVersion(member) == v.Run.Archive.Version
 	if reason == reasons.MemberTimeout && migrated {
 		reason = reasons.NoWayBack
 	}
@@ -23,7 +23,9 @@ func (v View) remedyFor(member, reason string) string {
 	status := &api.StatusRun{
 		Reason:       &reason,
 		FailedMember: &member,
-		FailedCheck:  NilIfEmpty(v.failedCheck(member)),
+	}
+	if check := v.FailedCheck(member); check != "" {
+		status.FailedCheck = &check
 	}
 
 	// A run that fails while staging gets no start time, which tells Remedy that there is nothing to retry.
@@ -33,9 +35,9 @@ func (v View) remedyFor(member, reason string) string {
 	return situation.Remedy(status)
 }
 
-// failedCheck returns the ID of the prerequisite check that member failed, or "" if it failed none or several.
-func (v *View) failedCheck(member string) string {
-	if c := v.checkResult(member); c != nil {
+// FailedCheck returns the ID of the prerequisite check that member failed, or "" if it failed none or several.
+func (v *View) FailedCheck(member string) string {
+	if c := v.CheckResult(member); c != nil {
 		return c.Check
 	}
 	return ""

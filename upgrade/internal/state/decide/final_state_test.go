@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -49,22 +47,18 @@ func TestRemedyAfterFailedBefore(t *testing.T) {
 	for _, c := range []struct {
 		check      string // the only check that has failed; "" if several have
 		wantAdvice string
-		wantNamed  *string // StatusRun.FailedCheck
 	}{
 		{
 			check:      "failed-before",
 			wantAdvice: "Next: stage a fixed release, or retry --skip-check failed-before.",
-			wantNamed:  new("failed-before"),
 		},
 		{
 			check:      "dir-space",
 			wantAdvice: "Next: fix the failed check on m2; then retry.",
-			wantNamed:  new("dir-space"),
 		},
 		{
 			check:      "",
 			wantAdvice: "Next: fix the failed check on m2; then retry.",
-			wantNamed:  nil,
 		},
 	} {
 		v := three()
@@ -78,9 +72,6 @@ func TestRemedyAfterFailedBefore(t *testing.T) {
 
 		if !strings.HasSuffix(v.Run.FinalState, c.wantAdvice) {
 			t.Errorf("check %q: final message %q, want the suffix %q", c.check, v.Run.FinalState, c.wantAdvice)
-		}
-		if diff := cmp.Diff(c.wantNamed, v.StatusRun().FailedCheck); diff != "" {
-			t.Errorf("check %q: failed check in the status (-want +got):\n%s", c.check, diff)
 		}
 	}
 }

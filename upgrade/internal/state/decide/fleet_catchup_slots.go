@@ -41,7 +41,7 @@ func (v *View) expiredSlot() string {
 		return ""
 	}
 
-	for _, id := range v.slots() {
+	for _, id := range v.Slots() {
 		// Old machine images report no ConfirmTimeout, and keep their slots until they are evicted.
 		confirmTimeout := v.Reports[id].Presence.Confirm
 		if confirmTimeout <= 0 {
@@ -56,9 +56,9 @@ func (v *View) expiredSlot() string {
 	return ""
 }
 
-// slots returns the current fleet members that hold a slot: one of the few permissions to restart outside a run, in
+// Slots returns the current fleet members that hold a slot: one of the few permissions to restart outside a run, in
 // order to catch up with the fleet's target version.
-func (v *View) slots() []string {
+func (v *View) Slots() []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Fleet.CatchingUp), func(id string) bool {
 		_, listed := v.MemberOf(id)
 		return !listed

@@ -77,7 +77,7 @@ func (v *View) fetchWindow() int {
 	fullWindow := max(minFetchWindow, len(v.Members)/fetchShare)
 
 	// The full limit applies once a canary has restarted, or the run is held up.
-	wave := v.wave()
+	wave := v.CurrentWave()
 	onTrial := slices.ContainsFunc(v.Run.Turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })
 	canaryRestarted := onTrial || wave.Ended > 0 || wave.Number > 1
 	heldUp := v.Run.Waiting != nil || v.Local.CoordinatedFor >= v.fleetSkipTimeout()
@@ -92,7 +92,7 @@ func (v *View) fetchWindow() int {
 
 // upcoming returns the members whose turn is still to come, in the order of those turns.
 func (v *View) upcoming() []string {
-	engaged := v.inTurnOrFailed()
+	engaged := v.InTurnOrFailed()
 
 	var followers []string
 	var leader []string // at most one
@@ -151,7 +151,7 @@ func (v *View) nextToFetch(window int) (ids []string) {
 		if beyondFirstWave || len(ids) == window {
 			break
 		}
-		if v.checkResult(id) == nil {
+		if v.CheckResult(id) == nil {
 			ids = append(ids, id)
 		}
 	}
@@ -169,12 +169,12 @@ func (v *View) doneFetching(id string) bool {
 // last if it is among them. done and all count the finished members and all participants.
 func (v *View) grantFetched(due []string, done, all int) Step {
 	// Use due as it is if all members fetched up front, or if the leader is due.
-	if !v.FetchesByWave() || v.isLeader(due[len(due)-1]) {
+	if !v.FetchesByWave() || v.IsLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
 	}
 
 	// Members fetch only shortly before their turns, so due just shows who was fastest. Use the planned order instead.
-	followers := slices.DeleteFunc(v.upcoming(), v.isLeader)
+	followers := slices.DeleteFunc(v.upcoming(), v.IsLeader)
 	ready := v.readyInPlannedOrder(followers)
 	notReady := len(followers) - len(ready)
 	return v.grantAmong(ready, notReady, done, all)
@@ -189,13 +189,13 @@ func (v *View) readyInPlannedOrder(followers []string) []string {
 	for _, id := range followers {
 		// No member overtakes a whole window of members that are still downloading, or one of an earlier zone.
 		if len(fetching) > 0 {
-			laterZone := v.rollout().ByZone && v.zoneOf(id) != v.zoneOf(fetching[0])
+			laterZone := v.rollout().ByZone && v.ZoneOf(id) != v.ZoneOf(fetching[0])
 			if laterZone || len(fetching) >= window {
 				break
 			}
 		}
 
-		if v.checkResult(id) == nil {
+		if v.CheckResult(id) == nil {
 			fetching = append(fetching, id)
 		} else {
 			ready = append(ready, id)
@@ -230,7 +230,7 @@ func (v *View) awaitsDownload(id string) bool {
 // the run has waited for its member without progress.
 func (t *Timers) observeFetches(now time.Time, v *View) {
 	// The downloads make progress whenever the number of unchecked members reaches a new low.
-	unchecked := len(memberIDsWhere(v.Members, v.AwaitsCheck))
+	unchecked := len(MemberIDsWhere(v.Members, v.AwaitsCheck))
 	if t.fewestOf != v.Run.ID || unchecked < t.fewest {
 		t.fewest = unchecked
 		t.fewestOf = v.Run.ID
@@ -306,7 +306,7 @@ func (v *View) stagedInFleet() bool {
 // countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.
 // A fleet uses the counts to decide when the release has been distributed widely enough.
 func (v *View) countHolders() (answering, holding int) {
-	for _, id := range v.healthyIDs() {
+	for _, id := range v.HealthyIDs() {
 		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {
 			continue
 		}

@@ -70,7 +70,7 @@ func ownOutcomes(run *runstate.Run) (all []runstate.Outcome) {
 
 	// A rollback counts as soon as it has granted a turn.
 	leavesRelease := run.Kind == tracking.KindRollback && run.From != "" && run.From != target
-	begun := finished(run) || !noTurnGranted(run)
+	begun := Succeeded(run) || !NoTurnGranted(run)
 	if leavesRelease && begun {
 		// An operator who cancels an automatic rollback has intervened, so it no longer counts as automatic.
 		cancelledByOperator := run.CancelledBy != "" && !IsAutomatic(run.CancelledBy)
@@ -82,7 +82,7 @@ func ownOutcomes(run *runstate.Run) (all []runstate.Outcome) {
 		})
 	}
 
-	if finished(run) && target != "" {
+	if Succeeded(run) && target != "" {
 		all = append(all, runstate.Outcome{Version: target, At: run.Ended})
 	}
 
@@ -170,7 +170,7 @@ func rollbackAsLatestChange(history []runstate.Outcome) (_ runstate.Outcome, fou
 
 // runSupersedesRollback reports whether run has finished, and has either repeated rollback or ended after it.
 func runSupersedesRollback(run *runstate.Run, rollback runstate.Outcome) bool {
-	if !finished(run) {
+	if !Succeeded(run) {
 		return false
 	}
 	repeated := run.Kind == tracking.KindRollback && run.Archive.Version == rollback.BackTo
@@ -198,7 +198,7 @@ func (v *View) DueRollback() runstate.Outcome {
 	}
 
 	// The rollback cannot be repeated if its destination can no longer read the shared data.
-	if v.tooOld(lost.BackTo) {
+	if v.TooOldForData(lost.BackTo) {
 		return runstate.Outcome{}
 	}
 

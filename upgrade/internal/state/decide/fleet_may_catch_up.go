@@ -25,7 +25,7 @@ func (v *View) CatchUpKind() (kind string) {
 	if target == "" || target == running {
 		return ""
 	}
-	if v.isRejected(target) || v.tooOld(target) {
+	if v.IsRejected(target) || v.TooOldForData(target) {
 		return "" // no member may install the target any more
 	}
 
@@ -63,7 +63,7 @@ func (v *View) AcceptedInFleet(version string) bool {
 
 	// A large wave may have pushed the acceptances out of the transcript. But a second wave needs an accepted canary.
 	completesTurn := func(line tracking.Line) bool { return line.Type == "member.done" }
-	return v.wave().Number > 1 || slices.ContainsFunc(v.Run.Log, completesTurn)
+	return v.CurrentWave().Number > 1 || slices.ContainsFunc(v.Run.Log, completesTurn)
 }
 
 // targetTerms returns the rules of the run that set the fleet's target. Members that install the target version later,
@@ -112,7 +112,7 @@ func (v *View) catchesUpInRun() bool {
 	if v.Run.Turn(v.Self) != nil || v.TurnResult(v.Self) != nil {
 		return false
 	}
-	checked := v.checkResult(v.Self)
+	checked := v.CheckResult(v.Self)
 	passedChecks := checked != nil && checked.Text == ""
 	return !passedChecks
 }
@@ -180,12 +180,12 @@ func (v *View) servingCatchUpDelayReason(drainedMember string) string {
 		return "it waits for the rolling restart"
 	}
 
-	slots := v.slots() // the members that are permitted to catch up
+	slots := v.Slots() // the members that are permitted to catch up
 	if len(slots) >= MaxCatchingUp && !slices.Contains(slots, v.Self) {
 		return "it waits for the members that are catching up"
 	}
 
-	othersUp := memberIDsWhere(v.Members, func(id string) bool {
+	othersUp := MemberIDsWhere(v.Members, func(id string) bool {
 		mayStop := id == v.Self || id == drainedMember || slices.Contains(slots, id)
 		return !mayStop && v.Healthy(id)
 	})
@@ -232,7 +232,7 @@ func (v View) checkLimitsOfTargetRun() *tracking.Waiting {
 // catchUp returns the local member's next step toward the fleet's target version. A serving member needs a slot for
 // that, one of the few permissions to restart outside a run. The leader also frees expired slots.
 func (v *View) catchUp() Step {
-	slots := v.slots()
+	slots := v.Slots()
 	holdsSlot := slices.Contains(slots, v.Self)
 	mayBegin := v.mayBeginCatchUp()
 
@@ -272,11 +272,11 @@ func (v *View) mayBeginCatchUp() bool {
 // data again after an operator's retraction.
 func (v *View) rollbackBanRetracted() bool {
 	barred := v.Local.BarredVersion
-	if barred == "" || v.tooOld(barred) {
+	if barred == "" || v.TooOldForData(barred) {
 		return false
 	}
 
 	// The running version's own NoWayBack may still hold, unless the fleet's minimum has fallen below that version.
-	aboveMinimum := v.Local.Version != v.Run.Fleet.Oldest && !v.tooOld(v.Local.Version)
+	aboveMinimum := v.Local.Version != v.Run.Fleet.Oldest && !v.TooOldForData(v.Local.Version)
 	return len(v.Run.Fleet.Retracted) > 0 && aboveMinimum
 }

@@ -76,7 +76,7 @@ func (v View) NoteCommit(run *runstate.Run, version string) {
 	fleet.Before = runstate.Archive{}
 	fleet.Terms.BakeEnds = time.Time{}
 
-	if v.tooOld(version) {
+	if v.TooOldForData(version) {
 		v.commitBelowMinimum(fleet, version)
 		return
 	}
@@ -101,7 +101,7 @@ func (v *View) commitBelowMinimum(fleet *runstate.FleetState, version string) {
 // upToDateMember returns a member that is ready and may use the shared data; "" if there is none. It needs the reports.
 func (v *View) upToDateMember() string {
 	for _, id := range v.reportingIDs() {
-		if !v.Reports[id].Presence.Unready && !v.tooOld(v.runningVersion(id)) {
+		if !v.Reports[id].Presence.Unready && !v.TooOldForData(v.RunningVersion(id)) {
 			return id
 		}
 	}
@@ -115,7 +115,7 @@ func (v *View) outageAfterMigration() bool {
 		return false
 	}
 
-	outdated := func(id string) bool { return v.tooOld(v.runningVersion(id)) }
+	outdated := func(id string) bool { return v.TooOldForData(v.RunningVersion(id)) }
 	return slices.ContainsFunc(v.reportingIDs(), outdated)
 }
 
@@ -126,7 +126,7 @@ func (v *View) Replaceable() bool {
 	if run.Kind == tracking.KindRollback {
 		return false
 	}
-	if run.GoesBack() && !v.tooOld(run.Back.To) {
+	if run.GoesBack() && !v.TooOldForData(run.Back.To) {
 		return false // the queued rollback can still read the shared data
 	}
 
@@ -134,7 +134,7 @@ func (v *View) Replaceable() bool {
 		downInRestart := turn.State == tracking.Restarting && !v.Healthy(turn.Member)
 		return downInRestart || turn.State == tracking.Rejoining
 	})
-	pausedBetweenTurns := Paused(run) != nil && len(run.Turns) == 0
+	pausedBetweenTurns := Paused(run) && len(run.Turns) == 0
 	if !awaitsRestarted && !pausedBetweenTurns {
 		return false
 	}
@@ -229,7 +229,7 @@ func (v *View) checkRetractable(version string) error {
 	case serving != "":
 		refusal.Member = serving
 		refusal.Message = fmt.Sprintf("%s is serving with %s, and may rely on its schema",
-			serving, v.runningVersion(serving))
+			serving, v.RunningVersion(serving))
 		refusal.Remedy = "finish the upgrade; or stop the members that run " + minimum + " or later, and try again"
 	default:
 		return nil
@@ -294,4 +294,14 @@ func (v *View) MayMigrate() error {
 		}
 	}
 	return nil
+}
+
+// RetractableMigration returns the release whose migration keeps older members out of service, provided that an
+// operator can still retract it. Otherwise it returns "". It needs the reports.
+func (v *View) RetractableMigration() string {
+	retractable := len(v.limitHistory()) > 1 // only the first entry is permanent
+	if retractable && v.outageAfterMigration() {
+		return v.Run.Fleet.Oldest
+	}
+	return ""
 }

@@ -10,7 +10,7 @@ import (
 // usable reports whether a fleet may install or roll back to version: the version was not itself rolled back, and is
 // not older than the permanent minimum for the shared data, which a commit sets.
 func (v *View) usable(version string) bool {
-	return !v.isRejected(version) && !v.precedes(version, v.limitHistory()[0])
+	return !v.IsRejected(version) && !v.precedes(version, v.limitHistory()[0])
 }
 
 // unfinished reports whether an upgrade to version has begun since the last finished run. Some members may then run
@@ -23,7 +23,7 @@ func (v *View) unfinished(version string) bool {
 
 	// The current run may not be listed yet.
 	upgradesToVersion := run.Kind != tracking.KindRollback && run.Archive.Version == version
-	return upgradesToVersion && !run.Started.IsZero() && !finished(run)
+	return upgradesToVersion && !run.Started.IsZero() && !Succeeded(run)
 }
 
 // latestUsableTarget returns the most recent version that the fleet has adopted and may still run, because it was
@@ -125,7 +125,7 @@ func (v *View) unfinishedReleaseInUse(target string) string {
 	}
 
 	for _, member := range v.Members {
-		running := v.runningVersion(string(member.ID))
+		running := v.RunningVersion(string(member.ID))
 		if running != "" && running != target && v.unfinished(running) {
 			return running
 		}
@@ -139,7 +139,7 @@ func (v *View) newestBeyondTarget(target string) (newest, previous string) {
 	runByAll := v.sharedVersion(v.reportingIDs())
 	for _, member := range v.Members {
 		id := string(member.ID)
-		running := v.runningVersion(id)
+		running := v.RunningVersion(id)
 		if running == "" || !v.isHealthy(member) {
 			continue
 		}
@@ -158,14 +158,14 @@ func (v *View) newestBeyondTarget(target string) (newest, previous string) {
 
 // upgradeFinished reports whether the last run was an upgrade that completed successfully.
 func (v *View) upgradeFinished() bool {
-	return finished(&v.Run) && v.Run.Kind != tracking.KindRollback
+	return Succeeded(&v.Run) && v.Run.Kind != tracking.KindRollback
 }
 
 // movedBeyondTarget reports whether member id runs a release that a rollback should undo. The caller has established
 // that the member runs neither target, the fleet's target version, nor an older one. runByAll is the version that all
 // reporting members run, or "".
 func (v *View) movedBeyondTarget(id, target, runByAll string) bool {
-	running := v.runningVersion(id)
+	running := v.RunningVersion(id)
 	if v.upgradeFinished() {
 		if v.wasReplacedByUpgrade(running) {
 			return false
@@ -194,7 +194,7 @@ func (v *View) wasReplacedByUpgrade(release string) bool {
 func (v *View) runsInstalledOrRejected(id, running string) bool {
 	lastTurn := v.Reports[id].Last
 	installedInTurn := lastTurn != nil && lastTurn.Version == running
-	return installedInTurn || v.isRejected(running)
+	return installedInTurn || v.IsRejected(running)
 }
 
 // suitsWholeFleet reports whether all members of a fleet with the version target can roll back to previous, the version
@@ -228,7 +228,7 @@ func (v *View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
 // its rollback turn and, in an automatic rollback during the bake time, those that have had no turn.
 func (v *View) exemptFromMaxDown() int {
 	unattended := v.unattended(v.Run.By)
-	vanished := v.wave().Lost
+	vanished := v.CurrentWave().Lost
 
 	exempt := 0
 	for _, id := range v.outage().order {
@@ -236,7 +236,7 @@ func (v *View) exemptFromMaxDown() int {
 			continue
 		}
 
-		hadNoTurn := v.TurnResult(id) == nil && v.failure(id) == nil
+		hadNoTurn := v.TurnResult(id) == nil && v.ToleratedFailure(id) == nil
 		switch {
 		case id == vanished:
 			exempt++

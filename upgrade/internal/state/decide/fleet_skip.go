@@ -19,7 +19,7 @@ import (
 
 // BehindTarget reports whether a member of a fleet runs an older version than the target, or one that was rolled back.
 func (v *View) BehindTarget(id string) bool {
-	running := v.runningVersion(id)
+	running := v.RunningVersion(id)
 	target := v.Run.Fleet.Target.Version
 	if running == "" || running == target {
 		return false
@@ -34,7 +34,7 @@ func (v *View) isStranded(id string) bool {
 		return false
 	}
 
-	checked := v.checkResult(id)
+	checked := v.CheckResult(id)
 	if checked != nil && checked.Text != "" {
 		return true // it has failed its checks too
 	}
@@ -72,7 +72,7 @@ func (v *View) refusedByFleet() string {
 
 	counted := 0
 	var refusing []string
-	for _, id := range v.healthyIDs() {
+	for _, id := range v.HealthyIDs() {
 		if v.BehindTarget(id) || v.unready(id) {
 			continue
 		}
@@ -128,7 +128,7 @@ func (v *View) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []ap
 // skippingLeavesTooFew reports whether skipping the members in excuses would leave none to upgrade, or too few that are
 // ready. Their failed checks then remain blockers.
 func (v *View) skippingLeavesTooFew(excuses memberExcuses) bool {
-	answering := len(v.healthyIDs())
+	answering := len(v.HealthyIDs())
 	noneLeft := len(excuses.why) >= answering
 	tooFewReady := len(excuses.unready) > 0 && answering-len(excuses.unready) <= v.MinAvailable
 	return noneLeft || tooFewReady
@@ -213,12 +213,12 @@ func (v *View) tooManySkipped(settings tracking.Rollout, skipped []string) *trac
 	}
 
 	message := fmt.Sprintf("an automatic upgrade skips at most %d of %d members, "+
-		"and these are unreachable, not ready or behind: %s", limit, len(v.Members), list(skipped, " "))
+		"and these are unreachable, not ready or behind: %s", limit, len(v.Members), ListNames(skipped, " "))
 	return &tracking.Waiting{
 		Gate:    GateAdmission,
 		Reason:  reasons.TooManyDown,
 		Member:  skipped[0],
-		Because: skipped[:min(len(skipped), maxNamed)],
+		Because: skipped[:min(len(skipped), MaxNamed)],
 		Message: message,
 		Do:      "fix or replace them; or upgrade manually, or set a larger --max-down in the policy",
 	}
@@ -226,7 +226,7 @@ func (v *View) tooManySkipped(settings tracking.Rollout, skipped []string) *trac
 
 // checkSkipLimit refuses to begin an automatic upgrade with settings that would skip too many members.
 func (v *View) checkSkipLimit(settings tracking.Rollout) error {
-	skipped := memberIDsWhere(v.Members, func(id string) bool {
+	skipped := MemberIDsWhere(v.Members, func(id string) bool {
 		return !v.Healthy(id) || v.unready(id) || v.isStranded(id) || v.LibraryTooOld(id)
 	})
 
@@ -250,7 +250,7 @@ func (v *View) holdForSkipped(skipped []string) *tracking.Waiting {
 	}
 
 	// There is no limit after NoWayBack, because every member then needs the release.
-	if v.tooOld(v.Run.From) {
+	if v.TooOldForData(v.Run.From) {
 		return nil
 	}
 
@@ -284,13 +284,13 @@ func (v *View) skipReason(member cluster.Member) string {
 		return "made no progress in its turn"
 	case v.LibraryTooOld(id):
 		return "has a leaderlast older than " + features.OldestLibrary
-	case v.lacksTarget(id):
+	case v.LacksTarget(id):
 		return "does not keep " + v.Run.Archive.Version
 	case v.isStranded(id):
-		return "is stranded on " + v.runningVersion(id)
+		return "is stranded on " + v.RunningVersion(id)
 	}
 
-	if checked := v.checkResult(id); checked != nil {
+	if checked := v.CheckResult(id); checked != nil {
 		// The member is skipped if it is not ready now, or has failed the check of its readiness.
 		if v.unready(id) || checked.Check == checkReady {
 			return "is not ready"
@@ -323,18 +323,18 @@ func (v *View) uncheckedSkipReason(id string) string {
 	return "did not finish its checks in time"
 }
 
-// lacksTarget reports whether a member's checks found that it neither has the rollback target nor can fetch it.
-func (v *View) lacksTarget(id string) bool {
-	checked := v.checkResult(id)
+// LacksTarget reports whether a member's checks found that it neither has the rollback target nor can fetch it.
+func (v *View) LacksTarget(id string) bool {
+	checked := v.CheckResult(id)
 	return checked != nil && LacksTarget(checked.Reason)
 }
 
 // handleAllSkipped returns the coordinator's step when a run has skipped every member of a fleet. It waits for one to
 // recover, unless none can get the rollback target.
 func (v *View) handleAllSkipped() Step {
-	mayGetTarget := func(id string) bool { return !v.lacksTarget(id) }
-	if !slices.ContainsFunc(v.healthyIDs(), mayGetTarget) {
-		return v.failNotReady(v.Self, reasons.NoPrevious, v.checkResult(v.Self).Text, 0)
+	mayGetTarget := func(id string) bool { return !v.LacksTarget(id) }
+	if !slices.ContainsFunc(v.HealthyIDs(), mayGetTarget) {
+		return v.failNotReady(v.Self, reasons.NoPrevious, v.CheckResult(v.Self).Text, 0)
 	}
 
 	return v.waitForAdmission(&tracking.Waiting{
@@ -351,7 +351,7 @@ func (v *View) describeSkipped() string {
 	var clauses []string
 	for _, member := range v.Participants() {
 		id := string(member.ID)
-		if !v.Finished(id) && v.failure(id) == nil {
+		if !v.Finished(id) && v.ToleratedFailure(id) == nil {
 			clauses = append(clauses, id+" "+v.skipReason(member))
 		}
 	}
@@ -361,5 +361,5 @@ func (v *View) describeSkipped() string {
 			clauses = append(clauses, id+" has left")
 		}
 	}
-	return list(clauses, ", ")
+	return ListNames(clauses, ", ")
 }

@@ -64,7 +64,7 @@ func (v *View) skipSlowMember(turn tracking.Turn) Step {
 		return v.dropTurn(id, "member.revoked", "turn revoked: a member that is not serving goes first")
 	}
 	if v.slowTurnHasStalled(turn) && v.mayRevokeStalled() {
-		why := fmt.Sprintf("it has been %s for %s", describeState(turn.State), formatDuration(v.Local.InStateFor[id]))
+		why := fmt.Sprintf("it has been %s for %s", describeState(turn.State), FormatDuration(v.Local.InStateFor[id]))
 		return v.revokeStalledTurn(turn, why)
 	}
 	return Step{}
@@ -81,13 +81,13 @@ func (v *View) makesWayForDownMember(turn tracking.Turn) bool {
 // not claimed it, or has used up half its time without a wait reason.
 func (v *View) slowTurnHasStalled(turn tracking.Turn) bool {
 	halfTimeUsed := v.Local.InStateFor[turn.Member] >= turn.Budget/2
-	slowWithoutReason := halfTimeUsed && v.waitOf(turn.Member) == nil
+	slowWithoutReason := halfTimeUsed && v.WaitOf(turn.Member) == nil
 	return turn.State == tracking.Granted || slowWithoutReason
 }
 
 // mayRevokeStalled reports whether Run.Stalled has room for the member of another stalled turn. If not, such a turn is
 // left to time out.
-func (v *View) mayRevokeStalled() bool { return len(v.Run.Stalled) < maxListed }
+func (v *View) mayRevokeStalled() bool { return len(v.Run.Stalled) < MaxListed }
 
 // endStuckRestart ends a fleet member's turn that has its permission to restart, if it will not complete. Otherwise it
 // returns the zero Step.
@@ -97,7 +97,7 @@ func (v *View) endStuckRestart(turn tracking.Turn) Step {
 	}
 
 	// A rollback may continue without a member that has vanished.
-	if left, lost := v.lostMemberTimeLeft(turn); lost && left == 0 {
+	if left, lost := v.LostMemberTimeLeft(turn); lost && left == 0 {
 		return v.endLostTurn(turn)
 	}
 
@@ -119,16 +119,16 @@ func (v *View) revokeStalledTurn(t tracking.Turn, why string) Step {
 	return step
 }
 
-// lostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of turn, which has missed its
+// LostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of turn, which has missed its
 // heartbeats since its restart. ok is false for any other turn.
-func (v *View) lostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
+func (v *View) LostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
 	rollsBack := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
 	if !v.Fleet || !rollsBack {
 		return 0, false
 	}
 
 	id := turn.Member
-	lost := isRestarting(turn) && !v.Healthy(id) && !v.mayStillRestart(turn)
+	lost := IsRestarting(turn) && !v.Healthy(id) && !v.mayStillRestart(turn)
 	excluded := turn.Budget == 0 // by an operator
 	if !lost || excluded {
 		return 0, false
@@ -144,7 +144,7 @@ func (v *View) timeLeftToReturn(turn tracking.Turn) time.Duration {
 	timeToBecomeHealthy := turn.Confirm
 
 	startLimit := max(timeToBecomeHealthy, SkipTimeout)
-	left := min(startLimit-v.estimatedAbsence(id), v.turnEnds(turn).Sub(v.Now))
+	left := min(startLimit-v.estimatedAbsence(id), v.TurnEnds(turn).Sub(v.Now))
 
 	if _, listed := v.MemberOf(id); !listed { // the member was evicted
 		left = min(left, timeToBecomeHealthy-v.Local.InStateFor[id])
@@ -156,7 +156,7 @@ func (v *View) timeLeftToReturn(turn tracking.Turn) time.Duration {
 // estimate it for the status, from the age of the wait reason.
 func (v *View) estimatedAbsence(id string) time.Duration {
 	absentFor := v.Local.AbsentFor[id]
-	if wait := v.waitOf(id); wait != nil && !v.Leads() {
+	if wait := v.WaitOf(id); wait != nil && !v.Leads() {
 		return max(absentFor, v.Now.Sub(wait.Since))
 	}
 	return absentFor
@@ -165,7 +165,7 @@ func (v *View) estimatedAbsence(id string) time.Duration {
 // endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. That may be a
 // rollback run, or an upgrade that goes back.
 func (v *View) endLostTurn(turn tracking.Turn) Step {
-	wave := v.wave()
+	wave := v.CurrentWave()
 
 	// wave.Lost names a member that vanished earlier. If that one still does not serve, this second loss fails the
 	// turn, because the rollback target may be crashing the members.

@@ -34,16 +34,16 @@ func (v *View) precedes(a, b string) bool {
 	return indexB < 0 || indexA < indexB
 }
 
-// tooOld reports whether version is too old to use the fleet's shared data, because a migration or a commit has raised
-// the minimum version. It is false outside a fleet.
-func (v *View) tooOld(version string) bool { return v.precedes(version, v.Run.Fleet.Oldest) }
+// TooOldForData reports whether version is too old to use the fleet's shared data, because a migration or a commit has
+// raised the minimum version. It is false outside a fleet.
+func (v *View) TooOldForData(version string) bool { return v.precedes(version, v.Run.Fleet.Oldest) }
 
 // Outdated returns why the local member's version must not serve clients of the fleet, or "" if it may.
 func (v *View) Outdated() string {
 	own := v.Local.Version
 	fleet := &v.Run.Fleet
 	switch {
-	case v.tooOld(own):
+	case v.TooOldForData(own):
 		return fmt.Sprintf("%s runs %s, and the shared data need %s or later", v.Self, own, fleet.Oldest)
 	case v.Local.Withheld && v.CatchUpKind() != "":
 		return fmt.Sprintf("%s runs %s, and stays out of service until it runs %s", v.Self, own, fleet.Target.Version)
@@ -53,7 +53,7 @@ func (v *View) Outdated() string {
 
 // Unreadable returns a refusal if the rollback target to cannot read the fleet's shared data, and otherwise nil.
 func (v *View) Unreadable(to string) error {
-	facts := reversal.Facts{reversal.Migrated: v.tooOld(to)}
+	facts := reversal.Facts{reversal.Migrated: v.TooOldForData(to)}
 	if reversal.Decide(facts, reversal.OnRequest).Allows() {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (v *View) Unreadable(to string) error {
 // Unshared reports whether the fleet's record still lets version use the shared data, because no announced migration
 // excludes it. Callers pass the previous binary's version, to learn whether a local ban on rollbacks is unknown to the
 // fleet.
-func (v *View) Unshared(version string) bool { return !v.tooOld(version) }
+func (v *View) Unshared(version string) bool { return !v.TooOldForData(version) }
 
 // noteGrant updates the version history in fleet when a turn is granted to a member that runs version from.
 func (v *View) noteGrant(fleet *runstate.FleetState, from string) {
@@ -95,7 +95,7 @@ func (v *View) noteGrant(fleet *runstate.FleetState, from string) {
 // noteHealthy lowers the minimum version for the shared data in fleet to the run's release, once that has proved
 // healthy on a member. An operator who installs a release below the minimum is assumed to know better.
 func (v *View) noteHealthy(fleet *runstate.FleetState) {
-	if v.Run.Kind != tracking.KindRollback && v.tooOld(v.RunVersion()) {
+	if v.Run.Kind != tracking.KindRollback && v.TooOldForData(v.RunVersion()) {
 		fleet.Oldest = v.RunVersion()
 	}
 }
@@ -169,7 +169,7 @@ func (v *View) rollbackArchiveAfterUpgrade(run *runstate.Run, oldTarget runstate
 	}
 
 	// Normally a rollback returns to the old target.
-	if oldTarget.Version != release && !v.isRejected(oldTarget.Version) {
+	if oldTarget.Version != release && !v.IsRejected(oldTarget.Version) {
 		return oldTarget
 	}
 

@@ -32,13 +32,13 @@ const checkReady = api.CheckServerReady
 // unready reports whether a fleet member must become ready before it takes part in the run. A member that is too old
 // for the shared data is exempt, because it never would.
 func (v *View) unready(id string) bool {
-	return v.Reports[id].Presence.Unready && !v.Local.ReadinessWaived && !v.tooOld(v.runningVersion(id))
+	return v.Reports[id].Presence.Unready && !v.Local.ReadinessWaived && !v.TooOldForData(v.RunningVersion(id))
 }
 
 // grantInFleet grants the next turns in a fleet, skipping members that cannot take one, or ends the run.
 func (v *View) grantInFleet() Step {
 	participants := v.Participants()
-	engaged := v.inTurnOrFailed()
+	engaged := v.InTurnOrFailed()
 
 	// Group the members by their progress.
 	var (
@@ -50,7 +50,7 @@ func (v *View) grantInFleet() Step {
 	)
 	for i, member := range participants {
 		id := string(member.ID)
-		checked := v.checkResult(id)
+		checked := v.CheckResult(id)
 		switch {
 		case engaged[id]:
 			continue
@@ -65,7 +65,7 @@ func (v *View) grantInFleet() Step {
 		case checked == nil:
 			unchecked++
 		case checked.Text != "": // Text describes a failed check
-			return v.checkFailed(id, *checked, v.countUpgraded(participants))
+			return v.checkFailed(id, *checked, v.CountUpgraded(participants))
 		case member.Leader:
 			dueLeader = &participants[i]
 		default:
@@ -101,7 +101,7 @@ func (v *View) grantInFleet() Step {
 // delaysFirstTurn reports whether a fleet's first turn still waits for the checks of member id. It waits a limited time
 // for the planned members, unless they fetch the release only shortly before their turns.
 func (v *View) delaysFirstTurn(id string) bool {
-	if v.FetchesByWave() || !noTurnGranted(&v.Run) {
+	if v.FetchesByWave() || !NoTurnGranted(&v.Run) {
 		return false
 	}
 	return v.Local.CoordinatedFor < v.fleetSkipTimeout() && !slices.Contains(v.Run.Joined, id)
@@ -115,13 +115,13 @@ func (v *View) downUntilItsTurn(member cluster.Member) bool {
 		return false
 	}
 
-	checked := v.checkResult(id)
+	checked := v.CheckResult(id)
 	passedChecks := checked != nil && checked.Text == ""
 	if !passedChecks || v.skipReason(member) != "" {
 		return false
 	}
 
-	hasHadTurn := v.Finished(id) || v.Run.Turn(id) != nil || v.failure(id) != nil
+	hasHadTurn := v.Finished(id) || v.Run.Turn(id) != nil || v.ToleratedFailure(id) != nil
 	return !hasHadTurn
 }
 
@@ -157,7 +157,7 @@ func (v View) LeaveFleet() Step {
 // unhealthy after a while, and otherwise "". Platforms shut such servers down gracefully and replace them, so a bad
 // release would spread through the fleet unless that failed the turn.
 func (v *View) lastingTroubleOnTrial(turn tracking.Turn) string {
-	if turn.State != tracking.Rejoining || !v.hasRejoinReport(turn) {
+	if turn.State != tracking.Rejoining || !v.HasRejoinReport(turn) {
 		return ""
 	}
 	if v.Local.InStateFor[v.Self] < SkipTimeout {
@@ -166,8 +166,8 @@ func (v *View) lastingTroubleOnTrial(turn tracking.Turn) string {
 	return v.Reports[v.Self].Rejoin.Trouble
 }
 
-// memberIDsWhere returns the IDs of the members for which ok reports true.
-func memberIDsWhere(members []cluster.Member, ok func(id string) bool) (ids []string) {
+// MemberIDsWhere returns the IDs of the members for which ok reports true.
+func MemberIDsWhere(members []cluster.Member, ok func(id string) bool) (ids []string) {
 	for _, m := range members {
 		if ok(string(m.ID)) {
 			ids = append(ids, string(m.ID))
@@ -231,5 +231,5 @@ func (v View) nextInFleet(next func() Step) Step {
 // onlyFallbackIsTooOld reports whether the running binary can read the shared data, but the previous one cannot, which
 // forbids a local rollback. If neither can, the rollback stays possible, because the minimum version may be retracted.
 func (v *View) onlyFallbackIsTooOld() bool {
-	return v.tooOld(v.Local.Fallback) && !v.tooOld(v.Local.Version)
+	return v.TooOldForData(v.Local.Fallback) && !v.TooOldForData(v.Local.Version)
 }

@@ -34,8 +34,8 @@ func waitSuffix(w *tracking.Waiting) string {
 	return "; it waited because " + w.Message
 }
 
-// formatDuration formats d for a message, with less precision as d grows.
-func formatDuration(d time.Duration) string {
+// FormatDuration formats d for a message, with less precision as d grows.
+func FormatDuration(d time.Duration) string {
 	if d < time.Second {
 		return d.Round(time.Millisecond).String()
 	}
@@ -43,4 +43,15 @@ func formatDuration(d time.Duration) string {
 		return d.Round(100 * time.Millisecond).String()
 	}
 	return d.Round(time.Second).String()
+}
+
+// describeState returns the state of a turn as a phrase for messages, as in "m1 is preparing".
+func describeState(state tracking.State) string {
+	switch state {
+	case tracking.Granted:
+		return "about to begin its turn"
+	case tracking.Claimed:
+		return "preparing"
+	}
+	return string(state)
 }

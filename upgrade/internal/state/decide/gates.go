@@ -26,11 +26,11 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 
 	unhealthy := v.unhealthyBlockingAdmission(member)
 	if len(unhealthy) > 0 {
-		return v.unhealthyAtAdmission(member, unhealthy, nameMembers(unhealthy))
+		return v.unhealthyAtAdmission(member, unhealthy, NameMembers(unhealthy))
 	}
 
 	// The member itself must be up too. A stalled member is up.
-	if !v.Healthy(member) && !v.stalled(member) {
+	if !v.Healthy(member) && !v.Stalled(member) {
 		return v.unhealthyAtAdmission(member, []string{member}, "it")
 	}
 	return v.checkLimits(GateAdmission, member)
@@ -39,18 +39,18 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 // unhealthyBlockingAdmission returns the other unhealthy members that keep member from being granted a turn.
 func (v *View) unhealthyBlockingAdmission(member string) []string {
 	ignoresStalled := v.admitsBesideStalled(member)
-	return slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
+	return slices.DeleteFunc(v.UnhealthyExcept(member), func(id string) bool {
 		if v.Run.Turn(id) != nil {
 			return true // a member in its turn may be down, and the availability limits account for that
 		}
-		return ignoresStalled && v.stalled(id)
+		return ignoresStalled && v.Stalled(id)
 	})
 }
 
 // admitsBesideStalled reports whether member may get a turn while others are stalled: they are up, but have stopped
 // applying the log. They then count as down only for the quorum.
 func (v *View) admitsBesideStalled(member string) bool {
-	return v.Run.Kind == tracking.KindRollback || v.stalled(member)
+	return v.Run.Kind == tracking.KindRollback || v.Stalled(member)
 }
 
 // unhealthyAtAdmission returns the wait reason for member, which gets no turn because of the members in unhealthy. The
@@ -78,8 +78,8 @@ func (v *View) gatedVerb() string {
 	return "restarted"
 }
 
-// unhealthyExcept returns the IDs of the unhealthy participants other than member.
-func (v *View) unhealthyExcept(member string) []string {
+// UnhealthyExcept returns the IDs of the unhealthy participants other than member.
+func (v *View) UnhealthyExcept(member string) []string {
 	var ids []string
 	for _, m := range v.Participants() {
 		if !m.Healthy && string(m.ID) != member {
@@ -97,8 +97,8 @@ func (v *View) preRestartGate(turn tracking.Turn) Step {
 	}
 
 	// Keep the more specific wait reason of a failed transfer, or the two reasons would replace each other forever.
-	asLeader := v.isLeader(turn.Member) && !v.Standalone()
-	if wait := v.waitOf(turn.Member); asLeader && wait != nil && wait.Reason == reasons.HandOverRefused {
+	asLeader := v.IsLeader(turn.Member) && !v.Standalone()
+	if wait := v.WaitOf(turn.Member); asLeader && wait != nil && wait.Reason == reasons.HandOverRefused {
 		return Step{Wait: v.nextTurnDeadline()}
 	}
 	if wait := v.stopRefusal(turn.Member); wait != nil {

@@ -11,7 +11,7 @@ import (
 // healthGate accepts the restarted member of turn once its new process has been continuously healthy for MinHealthy.
 // Until then, it records what the turn waits for. It fails the turn if the member runs the wrong binary.
 func (v *View) healthGate(turn tracking.Turn) Step {
-	if !v.hasRejoinReport(turn) {
+	if !v.HasRejoinReport(turn) {
 		return Step{Wait: v.nextTurnDeadline()} // the new process has not reported its health yet
 	}
 
@@ -79,7 +79,7 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *runstate.Rejoin) *tr
 			Gate:    GateHealth,
 			Reason:  reasons.Soaking,
 			Member:  id,
-			Message: id + " is on trial; it must pass its health checks for " + formatDuration(minHealthy),
+			Message: id + " is on trial; it must pass its health checks for " + FormatDuration(minHealthy),
 			Until:   v.Now.Add(minHealthy - healthyFor),
 			Owner:   "when it is accepted, unless it fails",
 			Do:      "nothing",
@@ -97,14 +97,14 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *runstate.Rejoin) *tr
 func (v *View) acceptanceText(id string) string {
 	const prefix = "accepted after passing its health checks for "
 
-	result := v.analysisOf(id)
+	result := v.AnalysisOf(id)
 	if result == nil {
-		return prefix + formatDuration(v.Plan.Rules.MinHealthy)
+		return prefix + FormatDuration(v.Plan.Rules.MinHealthy)
 	}
 
 	// The analysis may have prolonged the trial.
 	healthyFor := max(v.Plan.Rules.MinHealthy, v.Local.HealthyFor[id].Truncate(time.Second))
-	text := prefix + formatDuration(healthyFor)
+	text := prefix + FormatDuration(healthyFor)
 	switch result.Verdict {
 	case tracking.VerdictPending:
 		return text
@@ -114,8 +114,8 @@ func (v *View) acceptanceText(id string) string {
 	return text + "; " + result.Version + " " + result.Text
 }
 
-// hasRejoinReport reports whether the new process of the member of turn has reported its health for this attempt.
-func (v *View) hasRejoinReport(turn tracking.Turn) bool {
+// HasRejoinReport reports whether the new process of the member of turn has reported its health for this attempt.
+func (v *View) HasRejoinReport(turn tracking.Turn) bool {
 	rejoin := v.Reports[turn.Member].Rejoin
 	if rejoin == nil {
 		return false

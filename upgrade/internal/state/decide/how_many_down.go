@@ -64,8 +64,8 @@ func (v *View) countsAsInService(member cluster.Member) bool {
 	return v.isHealthy(member) && !v.OnTrial(string(member.ID))
 }
 
-// isRestarting reports whether the member of t has a permission to restart, or has used it and is not accepted yet.
-func isRestarting(t tracking.Turn) bool {
+// IsRestarting reports whether the member of t has a permission to restart, or has used it and is not accepted yet.
+func IsRestarting(t tracking.Turn) bool {
 	return t.State == tracking.Restarting || t.State == tracking.Rejoining
 }
 
@@ -80,7 +80,7 @@ func (v *View) competingTurns(gate, member string) []tracking.Turn {
 		case gate != GatePreRestart:
 			// At the admission gate, all turns count.
 			competing = append(competing, turn)
-		case isRestarting(turn):
+		case IsRestarting(turn):
 			competing = append(competing, turn)
 		case grantedEarlier && v.queuesForRestart(&turn):
 			// This priority prevents a livelock: a refused member undoes its drain and lets its next permission lapse,
@@ -94,10 +94,10 @@ func (v *View) competingTurns(gate, member string) []tracking.Turn {
 // queuesForRestart reports whether turn is prepared, and needs nothing but to pass the pre-restart gate.
 func (v *View) queuesForRestart(turn *tracking.Turn) bool {
 	waitsElsewhere := turn.Waiting != nil && turn.Waiting.Gate != GatePreRestart
-	return turn.State == tracking.Prepared && !waitsElsewhere && !v.isLeader(turn.Member)
+	return turn.State == tracking.Prepared && !waitsElsewhere && !v.IsLeader(turn.Member)
 }
 
-// othersDown returns how many other members count as down when member is at gate, and the IDs of up to maxNamed of
+// othersDown returns how many other members count as down when member is at gate, and the IDs of up to MaxNamed of
 // them. gate is the checkpoint before a turn is granted, or the one before a restart.
 func (v *View) othersDown(gate, member string) (count int, named []string) {
 	out := v.outage()
@@ -110,18 +110,18 @@ func (v *View) othersDown(gate, member string) (count int, named []string) {
 			named = append(named, turn.Member)
 		}
 	}
-	return count, named[:min(len(named), maxNamed)]
+	return count, named[:min(len(named), MaxNamed)]
 }
 
 // without returns how many members other than member are out of service, and the IDs of the first few. It copies one ID
-// more than maxNamed, so that enough remain if member is among them.
+// more than MaxNamed, so that enough remain if member is among them.
 func (o outage) without(member string) (count int, first []string) {
 	count = len(o.order)
 	if o.down[member] {
 		count--
 	}
 
-	first = slices.Clone(o.order[:min(len(o.order), maxNamed+1)])
+	first = slices.Clone(o.order[:min(len(o.order), MaxNamed+1)])
 	return count, slices.DeleteFunc(first, func(id string) bool { return id == member })
 }
 
@@ -130,7 +130,7 @@ func (v *View) alreadyOutOfService(member string) bool {
 	if !v.Fleet {
 		return false
 	}
-	return v.Reports[member].Presence.Unready || v.tooOld(v.runningVersion(member))
+	return v.Reports[member].Presence.Unready || v.TooOldForData(v.RunningVersion(member))
 }
 
 // checkLimits returns the wait reason of the first availability limit that keeps member from passing gate, or nil if
@@ -215,12 +215,12 @@ func (v *View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 // This happens when non-voters are promoted during their turns. Members also check it themselves, because the promotion
 // may follow the permission.
 func (v *View) competingVoter(member string) string {
-	if !v.holdsQuorum(member) {
+	if !v.HoldsQuorum(member) {
 		return ""
 	}
 
 	for _, turn := range v.competingTurns(GatePreRestart, member) {
-		if v.holdsQuorum(turn.Member) {
+		if v.HoldsQuorum(turn.Member) {
 			return turn.Member
 		}
 	}
@@ -274,13 +274,13 @@ func (v *View) WithinMaxDown(settings tracking.Rollout, by string) error {
 	}
 
 	maxDown := rollout.MaxDown(settings, len(v.Members))
-	unreachable := memberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) })
+	unreachable := MemberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) })
 	if len(unreachable) < maxDown {
 		return nil
 	}
 
 	message := fmt.Sprintf("max-down is %d, so no member could restart; no answer from %s",
-		maxDown, list(unreachable, " "))
+		maxDown, ListNames(unreachable, " "))
 	return &api.Refusal{
 		Kind:    api.NotReady,
 		Reason:  reasons.TooManyDown,
@@ -306,7 +306,7 @@ func (v *View) quorumWithout(gate, member string) *tracking.Waiting {
 	}
 
 	// An outage that the operator has allowed passes too, but only while no other member is down.
-	unhealthy := v.unhealthyExcept(member)
+	unhealthy := v.UnhealthyExcept(member)
 	if v.Plan.Rules.AllowOutage && len(unhealthy) == 0 {
 		return nil
 	}

@@ -85,7 +85,7 @@ func (v *View) carryLastGood(next *runstate.Run) {
 // members, and had neither failed nor raised an alarm, to a version that now has an alarm. The release that it left is
 // then the last good one.
 func leftGoodReleaseForAlarmedOne(run *runstate.Run) bool {
-	if !finished(run) || !OperatorLeaves(run, run.From) || !slices.Contains(run.Ran, run.From) {
+	if !Succeeded(run) || !OperatorLeaves(run, run.From) || !slices.Contains(run.Ran, run.From) {
 		return false
 	}
 	leftTroubledRelease := run.Troubled == run.ID
@@ -116,7 +116,7 @@ func (v *View) updateLastGood() Step {
 // provedHealthy reports whether the release of this run has ended its observation on all members without an alarm.
 func (v *View) provedHealthy() bool {
 	run := &v.Run
-	if !finished(run) || !HasAnalysis(run) {
+	if !Succeeded(run) || !HasAnalysis(run) {
 		return false
 	}
 
@@ -132,16 +132,16 @@ func (v *View) provedHealthy() bool {
 
 		// A member reports its current boot ID in Observed while its binary is on trial or observed.
 		stillObserved := report.Observed == report.Boot
-		if stillObserved || !v.Healthy(id) || v.runningVersion(id) != release {
+		if stillObserved || !v.Healthy(id) || v.RunningVersion(id) != release {
 			return false
 		}
-		if result := v.analysisOf(id); result != nil && result.Before.Requests > 0 {
+		if result := v.AnalysisOf(id); result != nil && result.Before.Requests > 0 {
 			hadClients = true
 		}
 	}
 
-	count := v.countVerdicts(v.analysisOf)
-	if len(count.degraded) > 0 {
+	count := v.CountVerdicts(v.AnalysisOf)
+	if len(count.Degraded) > 0 {
 		return false
 	}
 
@@ -164,7 +164,7 @@ func (v *View) ObservedBoot() string {
 // keptLastGood returns the last good version if a rollback can name it, and otherwise "".
 func (v *View) keptLastGood() string {
 	good := LastGood(&v.Run)
-	canRestore := func(id string) bool { return v.mayRollBack(id, good, v.irreversible(id)) }
+	canRestore := func(id string) bool { return v.mayRollBack(id, good, v.Irreversible(id)) }
 	if good == "" || !v.anyMember(canRestore) {
 		return ""
 	}

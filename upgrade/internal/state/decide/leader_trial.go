@@ -44,7 +44,7 @@ func (v *View) isLastVoter(member string) bool {
 	voters := 0
 	for _, participant := range v.Participants() {
 		id := string(participant.ID)
-		if !participant.Voter || v.failure(id) != nil {
+		if !participant.Voter || v.ToleratedFailure(id) != nil {
 			continue
 		}
 
@@ -56,27 +56,9 @@ func (v *View) isLastVoter(member string) bool {
 	return voters >= 2
 }
 
-// noLeaderTrial returns the message that version is not tested as the leader, for the reason why.
-func noLeaderTrial(version, why string) string {
+// NoLeaderTrial returns the message that version is not tested as the leader, for the reason why.
+func NoLeaderTrial(version, why string) string {
 	return version + " has no trial as the leader, because " + why
-}
-
-// leaderTrialAhead reports whether the run has yet to test the new binary in the leader's role, which adds to the
-// estimate of the remaining time.
-func (v *View) leaderTrialAhead() bool {
-	if slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) {
-		return true
-	}
-	if v.Run.Status != tracking.Working || !HasLeaderTrial(&v.Run) {
-		return false
-	}
-	if v.Fleet || v.HasNoSecondVoter() {
-		return false
-	}
-
-	// The leader goes last, so the trial takes place in its turn.
-	leader := v.leader()
-	return leader != "" && !v.Finished(leader)
 }
 
 // carryLeaderTrial keeps the last voter waiting for the test of the new binary as the leader when the coordinator
@@ -213,7 +195,7 @@ func (v *View) judgeReturns(turn tracking.Turn) Step {
 	// Hold the run, only once, if an upgraded leader has crashed or failed requests meanwhile.
 	if !v.heldBefore(asLeader) {
 		for _, id := range v.participantIDs() {
-			standing := v.standing(id)
+			standing := v.Standing(id)
 			crashed := standing.Run == v.Run.ID && standing.LeaderCrashes > 0
 			failedRequests := v.Reports[id].LostLeadership == v.Run.ID
 			if crashed || failedRequests {
@@ -224,14 +206,14 @@ func (v *View) judgeReturns(turn tracking.Turn) Step {
 	}
 
 	// Such a failure may not have been reported yet.
-	mayBeUnreported := len(v.unhealthyExcept("")) > 0 || v.laggingVoterWait(GatePreRestart, v.Self) != nil
+	mayBeUnreported := len(v.UnhealthyExcept("")) > 0 || v.laggingVoterWait(GatePreRestart, v.Self) != nil
 	if mayBeUnreported || v.Local.CoordinatedFor < limits.LeaderReportWait {
 		return v.waitForTrial(turn, "the last leader reports its result")
 	}
 
 	// Skip the trial.
 	run := v.Draft()
-	warning := noLeaderTrial(v.RunVersion(), "leadership keeps returning to "+turn.Member)
+	warning := NoLeaderTrial(v.RunVersion(), "leadership keeps returning to "+turn.Member)
 	run.Add(v.Now, turn.Member, LineWarning, warning)
 	return v.beginSnapshotTrial(run, turn)
 }
@@ -267,7 +249,7 @@ func endWait(run runstate.Run, member string) Step {
 // leader, and adds a warning with the reason why.
 func (v *View) skipLeaderTrial(t tracking.Turn, why string) Step {
 	run := v.Draft()
-	run.Add(v.Now, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), why))
+	run.Add(v.Now, t.Member, LineWarning, NoLeaderTrial(v.RunVersion(), why))
 	return endWait(run, t.Member)
 }
 

@@ -29,7 +29,7 @@ func (v *View) rollbackBlocker() string {
 
 	for _, member := range v.Participants() {
 		id := string(member.ID)
-		if why := v.standing(id).NoRollback; why != "" {
+		if why := v.Standing(id).NoRollback; why != "" {
 			return id + ": " + why
 		}
 	}
@@ -52,7 +52,7 @@ func (v *View) leaderFailure() *runstate.Failure {
 	crashes := 0
 	for _, member := range v.Participants() {
 		id := string(member.ID)
-		standing := v.standing(id)
+		standing := v.Standing(id)
 		if standing.Run != v.Run.ID {
 			continue
 		}
@@ -75,7 +75,7 @@ func (v *View) leaderFailure() *runstate.Failure {
 		return nil
 	}
 	text := fmt.Sprintf("did not work as the leader: %s crashed %d times, on %s%s",
-		v.RunVersion(), crashes, list(crashedOn, " and "), hint)
+		v.RunVersion(), crashes, ListNames(crashedOn, " and "), hint)
 	return &runstate.Failure{Member: crashedOn[0], Reason: reasons.LeaderFailed, Text: text}
 }
 
@@ -112,7 +112,7 @@ func (v *View) undoFailedLeader(run *runstate.Run) string {
 	}
 
 	// Store the evidence if it was the analysis that failed the leader.
-	if result := v.analysisOf(leader); result != nil && result.Verdict == tracking.VerdictFailed {
+	if result := v.AnalysisOf(leader); result != nil && result.Verdict == tracking.VerdictFailed {
 		run.Analysis = run.Analyzed()
 		run.Analysis.Evidence = withoutSeries(result)
 	}

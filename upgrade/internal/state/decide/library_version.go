@@ -49,7 +49,7 @@ func (v *View) WhyLibraryTooOld(member string) string {
 	if !v.LibraryTooOld(member) {
 		return ""
 	}
-	return describeOlderLibrary(member, v.runningVersion(member))
+	return describeOlderLibrary(member, v.RunningVersion(member))
 }
 
 // describeOlderLibrary returns the message for a member whose library is too old. version may be "".
@@ -57,45 +57,26 @@ func describeOlderLibrary(member, version string) string {
 	return features.InstallOldestFirst(member + " runs " + cmp.Or(version, "a release") + ", which")
 }
 
-// olderLibraries returns the healthy members of a cluster whose library is too old. The report of a member that is down
+// OlderLibraries returns the healthy members of a cluster whose library is too old. The report of a member that is down
 // may be out of date.
-func (v *View) olderLibraries() []string {
+func (v *View) OlderLibraries() []string {
 	if v.Fleet {
 		return nil
 	}
-	return memberIDsWhere(v.Members, func(id string) bool { return v.Healthy(id) && v.LibraryTooOld(id) })
+	return MemberIDsWhere(v.Members, func(id string) bool { return v.Healthy(id) && v.LibraryTooOld(id) })
 }
 
 // WithOlderLibraries returns excluded, and the members that a cluster must exclude for their library versions.
 func (v *View) WithOlderLibraries(excluded []string) []string {
-	return Union(excluded, v.olderLibraries())
+	return Union(excluded, v.OlderLibraries())
 }
 
 // RequireLibraries refuses an upgrade of a cluster in which a member's library is too old.
 func (v View) RequireLibraries() error {
-	if older := v.olderLibraries(); len(older) > 0 {
-		return RefuseOlderMember(older[0], v.runningVersion(older[0]))
+	if older := v.OlderLibraries(); len(older) > 0 {
+		return RefuseOlderMember(older[0], v.RunningVersion(older[0]))
 	}
 	return nil
-}
-
-// CheckLibraries returns a failed check for each member that makes [View.RequireLibraries] refuse.
-func (v *View) CheckLibraries() (checks []api.Check) {
-	for _, id := range v.olderLibraries() {
-		refusal := RefuseOlderMember(id, v.runningVersion(id))
-		checks = append(checks, api.Check{
-			ID:       api.CheckLibrary,
-			Member:   id,
-			Severity: api.Blocker,
-			Result:   api.Fail,
-			At:       v.Now,
-			Title:    "The member's library is too old.",
-			Seen:     refusal.Message,
-			Why:      "a much older library would ignore rules that the other members rely on",
-			Fix:      api.Fix{Text: refusal.Remedy},
-		})
-	}
-	return checks
 }
 
 // RefuseOlderMember returns the refusal of an upgrade because member, which runs version, has a library that is too

@@ -9,73 +9,14 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// MembersHealthy returns the check that all members are reachable. A failure blocks a run, except in a fleet.
-func (v *View) MembersHealthy() api.Check {
-	check := api.Check{
-		ID:       api.CheckMembers,
-		Severity: api.Blocker,
-		Result:   api.Pass,
-		Title:    "All members answer.",
-		Why:      "a run starts only when every member answers: taking another one down could cause an outage",
-	}
-	if v.Fleet {
-		check.Severity = api.Warning
-		check.Skippable = true
-		check.Why = "a member that has missed its heartbeats is skipped, and catches up when it returns"
-	}
-
-	unhealthy := v.unhealthyExcept(v.Self)
-	if len(unhealthy) == 0 {
-		return check
-	}
-
-	check.Result = api.Fail
-	check.Title = unhealthy[0] + " does not answer."
-	pronoun := "it"
-	if len(unhealthy) > 1 {
-		check.Title = nameMembers(unhealthy) + " do not answer."
-		pronoun = "them"
-	}
-
-	if v.Fleet {
-		check.Seen = "no heartbeat"
-		check.Fix.Text = "nothing, if enough other members are serving"
-	} else {
-		check.Seen = "no answer within the last second"
-		check.Fix.Text = "bring " + pronoun + " back" + OrWithout("continue without "+pronoun+":", unhealthy...)
-	}
-	return check
-}
-
-// LeaderKnown returns the check that the cluster has a leader.
-func (v *View) LeaderKnown() api.Check {
-	check := api.Check{
-		ID:       api.CheckLeader,
-		Severity: api.Blocker,
-		Result:   api.Pass,
-		Why:      "the leader coordinates the restarts, and restarts last",
-	}
-	if leader := v.leader(); leader != "" {
-		check.Title = leader + " is the leader."
-		return check
-	}
-
-	check.Result = api.Fail
-	check.Title = "No leader is known."
-	check.Fix.Text = "wait until the election is over, and check again; " +
-		"if it does not end, make sure that enough voters are up"
-	return check
-}
-
-// leader returns the ID of the leader, or "" if none is known.
-func (v *View) leader() string {
+// Leader returns the ID of the leader, or "" if none is known.
+func (v *View) Leader() string {
 	for _, m := range v.Members {
 		if m.Leader {
 			return string(m.ID)
@@ -84,53 +25,9 @@ func (v *View) leader() string {
 	return ""
 }
 
-// QuorumChecks returns the check that any one member can restart without an outage. It assumes that the others are up,
-// which another check verifies. If allowed is set, the operator accepts an outage, and a failure is reported as
-// skipped.
-func (v *View) QuorumChecks(allowed bool) []api.Check {
-	voters, needed := v.Voters()
-	quorumless := v.quorumless()
-
-	check := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass}
-	if quorumless {
-		check.Title = fmt.Sprintf("%d of %d servers must be up; any one can restart safely.", needed, voters)
-		check.Why = "with fewer than the configured minimum, the cluster cannot serve its clients"
-	} else {
-		check.Title = fmt.Sprintf("%d of %d voters are needed; any one can restart safely.", needed, voters)
-		check.Why = "without a quorum the cluster accepts no writes"
-	}
-
-	indispensable := v.indispensable()
-	if len(indispensable) == 0 {
-		return []api.Check{check}
-	}
-
-	check.Result = api.Fail
-	if allowed {
-		check.Result = api.Skipped
-	}
-
-	const orAllowOutage = "; or allow the outage (--allow-outage) if your clients can wait until each of them is back"
-	names := list(indispensable, " or ")
-	if quorumless {
-		check.Title = fmt.Sprintf("Too few servers are up while %s restarts.", names)
-		check.Seen = fmt.Sprintf("%s, and %d of them must be up", humanize.Count(voters, "server", "servers"), needed)
-		check.Fix.Text = "add a server" + orAllowOutage
-		return []api.Check{check}
-	}
-
-	check.Title = fmt.Sprintf("Writes are unavailable while %s restarts.", names)
-	check.Seen = fmt.Sprintf("%s, and %d of them are needed", humanize.Count(voters, "voter", "voters"), needed)
-	check.Fix.Text = "add a voter" + orAllowOutage
-	if voters == 2 {
-		check.ID = api.CheckTwoVoters
-	}
-	return []api.Check{check}
-}
-
-// indispensable returns the members without which there would be no quorum, even if all others are healthy, except
+// Indispensable returns the members without which there would be no quorum, even if all others are healthy, except
 // those in down.
-func (v *View) indispensable(down ...string) []string {
+func (v *View) Indispensable(down ...string) []string {
 	// The members of a fleet are interchangeable, so either all are indispensable or none is.
 	if v.Fleet {
 		if len(v.Members)-len(down) <= v.MinAvailable {
@@ -182,9 +79,9 @@ func (v *View) Voters() (all, needed int) {
 	return all, cluster.Needed(v.Members)
 }
 
-// quorumless reports whether each voter serves clients independently, so that a configured minimum, rather than a
+// Quorumless reports whether each voter serves clients independently, so that a configured minimum, rather than a
 // quorum, determines how many must be up.
-func (v *View) quorumless() bool {
+func (v *View) Quorumless() bool {
 	if v.Fleet {
 		return true
 	}
@@ -253,7 +150,7 @@ func (v *View) Startable(launch Launch) error {
 			Kind:    api.NotReady,
 			Reason:  reasons.MemberUnhealthy,
 			Member:  down[0],
-			Message: nameMembers(down) + " does not answer; a run begins only when all members do",
+			Message: NameMembers(down) + " does not answer; a run begins only when all members do",
 			Remedy:  "bring it back, or remove it from the cluster" + OrWithout(launch.command(), down...),
 		}
 	}
@@ -311,7 +208,7 @@ func (v *View) checkEachCanRestart(excluded []string) error {
 // refuseOutageAtStart returns the refusal of a run in which the restart of member would cause an outage. risk is the
 // quorum error in err.
 func (v *View) refuseOutageAtStart(member string, risk *cluster.QuorumError, err error) *api.Refusal {
-	if v.quorumless() {
+	if v.Quorumless() {
 		return &api.Refusal{
 			Kind:   api.NotReady,
 			Reason: reasons.QuorumAtRisk,
@@ -343,7 +240,7 @@ func (v *View) refuseOutageAtStart(member string, risk *cluster.QuorumError, err
 
 // startableFleet returns a refusal if too few fleet members are up for any of them to restart.
 func (v *View) startableFleet(launch Launch) error {
-	up := len(memberIDsWhere(v.Members, v.Healthy))
+	up := len(MemberIDsWhere(v.Members, v.Healthy))
 	if v.unattended(launch.By) && up < len(v.Members) {
 		return nil // the gates wait for the eviction, after which fewer may have to serve
 	}

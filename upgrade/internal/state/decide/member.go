@@ -83,7 +83,7 @@ func (v *View) ownReportIsStale(hasTurn bool) bool {
 // stepWithoutTurn returns the local member's step in a working run in which it has no active turn. Its main duty then
 // is to check its prerequisites, once.
 func (v *View) stepWithoutTurn() Step {
-	checked := v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil
+	checked := v.CheckResult(v.Self) != nil || v.TurnResult(v.Self) != nil
 	if checked {
 		// The run may still say that it waits for this member's earlier trial. A fresh draft clears that reason.
 		if v.waitsForTrialOf(v.Self) {

@@ -17,9 +17,9 @@ import (
 const (
 	MaxMembers = 20_000 // members that a run supports
 
-	maxNamed  = 12  // members named in an abbreviated list
+	MaxNamed  = 12  // members named in an abbreviated list
 	namedAll  = 20  // members up to which a list is not abbreviated
-	maxListed = 200 // members of a fleet that the run lists as stalled, and as having joined or left
+	MaxListed = 200 // members of a fleet that the run lists as stalled, and as having joined or left
 
 	maxPlannedIDs = tracking.MaxValue / 8 // bytes of member IDs in the plan
 )
@@ -53,9 +53,9 @@ func (v *View) idBytes() (size int) {
 	return size
 }
 
-// list joins up to maxNamed items, followed by "and N more" for the rest.
-func list(items []string, separator string) string {
-	return listOf(items[:min(len(items), maxNamed)], len(items), separator)
+// ListNames joins up to MaxNamed items, followed by "and N more" for the rest.
+func ListNames(items []string, separator string) string {
+	return listOf(items[:min(len(items), MaxNamed)], len(items), separator)
 }
 
 // listOf joins first, the beginning of a list of length items, followed by "and N more" for the rest.
@@ -66,16 +66,16 @@ func listOf(first []string, items int, separator string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(first, separator), items-len(first))
 }
 
-// nameMembers joins ids for a message, and abbreviates the list if it is longer than namedAll.
-func nameMembers(ids []string) string {
+// NameMembers joins ids for a message, and abbreviates the list if it is longer than namedAll.
+func NameMembers(ids []string) string {
 	if len(ids) <= namedAll {
 		return strings.Join(ids, " ")
 	}
-	return list(ids, " ")
+	return ListNames(ids, " ")
 }
 
-// namesOrCount joins ids for a message, or returns "N members" if there are more than namedAll.
-func namesOrCount(ids []string) string {
+// NamesOrCount joins ids for a message, or returns "N members" if there are more than namedAll.
+func NamesOrCount(ids []string) string {
 	if len(ids) <= namedAll {
 		return strings.Join(ids, " ")
 	}
@@ -86,7 +86,7 @@ func namesOrCount(ids []string) string {
 func (v *View) MemberIDs() []string { return memberIDs(v.Members) }
 
 func memberIDs(members []cluster.Member) []string {
-	return memberIDsWhere(members, func(string) bool { return true })
+	return MemberIDsWhere(members, func(string) bool { return true })
 }
 
 // describeVersions lists each member's reported version or, in a large cluster, the number of members on each version.
@@ -107,5 +107,5 @@ func (v *View) describeVersions() string {
 	for _, version := range slices.Sorted(maps.Keys(count)) {
 		entries = append(entries, fmt.Sprintf("%d on %s", count[version], version))
 	}
-	return list(entries, ", ")
+	return ListNames(entries, ", ")
 }

@@ -201,7 +201,7 @@ func (v *View) drainAndRequestRestart(turn tracking.Turn) Step {
 // restartRefused reports whether the pre-restart gate is currently refusing the restart request in turn. That gate is
 // the coordinator's last check that the cluster can spare the member.
 func (v *View) restartRefused(turn tracking.Turn) bool {
-	wait := v.waitOf(turn.Member)
+	wait := v.WaitOf(turn.Member)
 	return turn.Asked != "" && wait != nil && wait.Gate == GatePreRestart
 }
 

@@ -1,57 +1,19 @@
 package decide
 
-import (
-	"errors"
-	"strings"
-	"testing"
-
-	"github.com/leaderlast/leaderlast/upgrade/api"
-)
+import "testing"
 
 // Servers that share a database need only their configured minimum to be up. A coordinator without that setting
 // requires a quorum.
-func TestMinAvailable(t *testing.T) {
+func TestGatesWithMinAvailable(t *testing.T) {
 	for _, c := range []struct {
-		name        string
-		minimum     [2]int // MinAvailable of the coordinator m1, and of m2
-		fixedLeader bool
-
+		name       string
+		minimum    [2]int // MinAvailable of the coordinator m1, and of m2
 		wantSpared bool   // m2 may restart
-		wantCheck  string // in the title of the quorum check
-		wantImpact string // in the impact on clients
-		wantWrites bool   // that impact mentions writes
 	}{
-		{
-			name:        "one of two must be up",
-			minimum:     [2]int{1, 1},
-			fixedLeader: true,
-			wantSpared:  true,
-			wantCheck:   "1 of 2 servers must be up; any one can restart safely",
-			wantImpact:  "while a voter restarts, no other failure is tolerated: too few would be up until one is back",
-		},
-		{
-			name:        "both must be up",
-			minimum:     [2]int{2, 2},
-			fixedLeader: true,
-			wantSpared:  false,
-			wantCheck:   "Too few servers are up while m1 or m2 restarts",
-			wantImpact:  "too few servers from m2's exit",
-		},
-		{
-			name:       "no minimum",
-			wantSpared: false,
-			wantCheck:  "Writes are unavailable while m1 or m2 restarts",
-			wantImpact: "no writes from m2's exit",
-			wantWrites: true,
-		},
-		{
-			name:       "only one member has a minimum",
-			minimum:    [2]int{1, 0},
-			wantSpared: false,
-			wantCheck:  "Writes are unavailable while m1 or m2 restarts",
-			wantImpact: "no writes from m2's exit",
-			wantWrites: true,
-		},
+		{name: "one of two must be up", minimum: [2]int{1, 1}, wantSpared: true},
+		{name: "both must be up", minimum: [2]int{2, 2}, wantSpared: false},
+		{name: "no minimum", wantSpared: false},
+		{name: "only one member has a minimum", minimum: [2]int{1, 0}, wantSpared: false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := three()
@@ -60,40 +22,11 @@ func TestMinAvailable(t *testing.T) {
 			v.Members[0].MinAvailable = c.minimum[0]
 			v.Members[1].MinAvailable = c.minimum[1]
 
-			// The check, the start and both gates agree on whether a member can be spared.
-			const allowOutage = false
-			check := v.QuorumChecks(allowOutage)[0]
-			if passed := check.Result == api.Pass; passed != c.wantSpared {
-				t.Errorf("check passed = %t, want %t", passed, c.wantSpared)
-			}
-			if !strings.Contains(check.Title, c.wantCheck) {
-				t.Errorf("check %q, want %q in it", check.Title, c.wantCheck)
-			}
-
-			err := v.Startable(Launch{})
-			if starts := err == nil; starts != c.wantSpared {
-				t.Errorf("starts = %t (%v), want %t", starts, err, c.wantSpared)
-			}
-			var refusal *api.Refusal
-			if err != nil && !errors.As(err, &refusal) {
-				t.Errorf("Startable returned a %T, want a refusal", err)
-			}
-
-			for _, gate := range []string{"A", "B"} {
-				wait := v.quorumWithout(gate, "m2")
+			for _, gate := range []string{GateAdmission, GatePreRestart} {
+				wait := v.checkLimits(gate, "m2")
 				if open := wait == nil; open != c.wantSpared {
 					t.Errorf("gate %s open = %t (%+v), want %t", gate, open, wait, c.wantSpared)
 				}
-			}
-
-			// The plan describes the impact in terms of servers if there is a minimum, and otherwise of writes.
-			turns := []api.PlanStep{{Member: "m1"}, {Member: "m2"}}
-			impact := strings.Join(v.ClientImpact(turns, 1, "exec", c.fixedLeader), "\n")
-			if !strings.Contains(impact, c.wantImpact) {
-				t.Errorf("impact %q, want %q in it", impact, c.wantImpact)
-			}
-			if writes := strings.Contains(impact, "writes"); writes != c.wantWrites {
-				t.Errorf("impact %q mentions writes = %t, want %t", impact, writes, c.wantWrites)
 			}
 
 			// No member restarts while the other is down, whatever the minimum is.

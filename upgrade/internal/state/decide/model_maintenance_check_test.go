@@ -420,7 +420,7 @@ func (m *model) mayLeave(w *world, i int) bool {
 	if p.upkeep.caller == callerMayStop || m.holder(w) == i || Permitted(m.restartTurn(w, i)) {
 		return true
 	}
-	if turn := m.turn(w, i); turn != nil && isRestarting(*turn) {
+	if turn := m.turn(w, i); turn != nil && IsRestarting(*turn) {
 		return true
 	}
 

@@ -98,7 +98,7 @@ func (m *model) handle(w *world, v View, r request, a *answer) (*runstate.Run, e
 		return &step.Run, nil
 
 	case asksCancel: // as rolling.Restarter.Cancel
-		if !situation.CancelsRestart(v.Run.Restart, v.Run.Status == tracking.Working, v.Waiting()) {
+		if !situation.CancelsRestart(v.Run.Restart, v.Run.Status == tracking.Working, v.RunWait()) {
 			return nil, nil
 		}
 		step := v.CancelRestart("")

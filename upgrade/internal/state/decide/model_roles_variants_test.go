@@ -99,7 +99,7 @@ func (m *model) brokenInRoles(v View) Step {
 	case "endless trial":
 		v.Local.LeaderTrial = nil
 	case "rollback waits":
-		if v.Run.Kind == tracking.KindRollback && slices.ContainsFunc(v.participantIDs(), v.stalled) {
+		if v.Run.Kind == tracking.KindRollback && slices.ContainsFunc(v.participantIDs(), v.Stalled) {
 			return v.memberStep()
 		}
 	case "no automatic rollback":

@@ -150,7 +150,7 @@ func (m *model) broken(v View) Step {
 			break
 		}
 		for _, t := range v.Run.Turns {
-			if t.State == tracking.Prepared && t.Asked != "" && !v.isLeader(t.Member) {
+			if t.State == tracking.Prepared && t.Asked != "" && !v.IsLeader(t.Member) {
 				return v.TurnStep(t.Member, tracking.Restarting, "", func(n *tracking.Turn) { n.Answer = n.Asked })
 			}
 		}

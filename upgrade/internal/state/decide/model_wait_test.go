@@ -227,7 +227,7 @@ func (m *model) crashInApply(w *world, i int) {
 }
 
 // held reports whether an alarm has paused the run.
-func held(r *runstate.Run) bool { return (&View{Run: *r}).pausedForAlarm() }
+func held(r *runstate.Run) bool { return (&View{Run: *r}).PausedForAlarm() }
 
 // judgeWait judges the decision d of member i by invariants 27, 28, 30 and 31.
 func (m *model) judgeWait(w *world, i int, d decision) string {

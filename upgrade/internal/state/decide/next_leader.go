@@ -54,7 +54,7 @@ func (v *View) rankAsLeader(member cluster.Member) leaderRank {
 	inRun := v.Run.Turn(v.Self) != nil
 	inRestart := restartTurnOf(&v.Run, v.Self) != nil
 	turn := v.Run.Turn(id)
-	if turn != nil && inRestart && !isRestarting(*turn) {
+	if turn != nil && inRestart && !IsRestarting(*turn) {
 		return rankAside
 	}
 	if HasTurn(&v.Run, id) {
@@ -68,7 +68,7 @@ func (v *View) rankAsLeader(member cluster.Member) leaderRank {
 	version := v.currentReport(id).Version
 	sameVersion := version == v.Local.Version
 	failedAsLeader := FailedAsLeader(&v.Run, version) || slices.Contains(v.Local.FailedLeaders, version)
-	failed := failedAsLeader || v.isRejected(version) || (!sameVersion && v.hasFailedOnRecord(version))
+	failed := failedAsLeader || v.IsRejected(version) || (!sameVersion && v.hasFailedOnRecord(version))
 
 	switch {
 	case failed && inRun:
@@ -100,7 +100,7 @@ func (v *View) hasFailedOnRecord(version string) bool {
 
 // UnfitToLead reports whether a member is not known to be applying the replicated log, or its data may be corrupt.
 func (v *View) UnfitToLead(id string) bool {
-	damaged := v.standing(id).Damaged != "" && !v.differsByRollback(id)
+	damaged := v.Standing(id).Damaged != "" && !v.differsByRollback(id)
 	return damaged || v.lagReason(id) != ""
 }
 

@@ -58,7 +58,7 @@ func (v *View) trackMembership() Step {
 // listsJoinsAndLeaves reports whether the run still records the members that join or leave. It does not if the plan has
 // too many members to list them, or if its own lists are full. No turn depends on those lists.
 func (v *View) listsJoinsAndLeaves() bool {
-	listsFull := v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed
+	listsFull := v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= MaxListed
 	return len(v.Plan.Members) > 0 && !listsFull
 }
 

@@ -3,11 +3,12 @@ package decide
 import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// countUpgraded returns how many of members have completed their turn in this run.
-func (v *View) countUpgraded(members []cluster.Member) (n int) {
+// CountUpgraded returns how many of members have completed their turn in this run.
+func (v *View) CountUpgraded(members []cluster.Member) (n int) {
 	for _, m := range members {
 		result := v.Reports[string(m.ID)].Last
 		if result != nil && result.Run == v.Run.ID && result.State == tracking.Done {
@@ -34,3 +35,6 @@ func (v *View) pauseAfter(n int) Step {
 	run.Add(v.Now, "", "run.paused", "paused after "+upgraded+", as requested at the start"+By(run.By))
 	return writeRun(run)
 }
+
+// Paused reports whether r is in progress and paused.
+func Paused(r *runstate.Run) bool { return r.Wish == tracking.Pause && r.Status == tracking.Working }

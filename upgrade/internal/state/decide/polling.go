@@ -71,7 +71,7 @@ func (v *View) isIdle(step Step) bool {
 		return true // a fleet's member has reported, and the leader notifies it of its grant
 	}
 	// A member is idle once it has run its checks and waits for its grant, or has had its turn.
-	return v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil
+	return v.CheckResult(v.Self) != nil || v.TurnResult(v.Self) != nil
 }
 
 // PollsRestart reports whether the local member reads the run at each step of a rolling restart. A fleet's store

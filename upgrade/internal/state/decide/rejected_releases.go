@@ -12,14 +12,14 @@ import (
 // A release counts as rejected from its rollback until a run installs it successfully. Run.Rejected lists the releases
 // that earlier runs rejected. The effect of the current run is derived from the run itself.
 
-// isRejected reports whether version was rolled back, and has not been reinstalled successfully since. It needs no
+// IsRejected reports whether version was rolled back, and has not been reinstalled successfully since. It needs no
 // reports.
-func (v *View) isRejected(version string) bool {
+func (v *View) IsRejected(version string) bool {
 	return v.rejectedOnRecord(version) || v.rollbackLost(version)
 }
 
 // rejectedOnRecord reports whether the record itself shows version as rolled back, or its migration as retracted, and
-// not reinstalled since. Unlike isRejected, it ignores rollbacks that the database has lost and only the members
+// not reinstalled since. Unlike IsRejected, it ignores rollbacks that the database has lost and only the members
 // remember, which must not cause another rollback.
 func (v View) rejectedOnRecord(version string) bool {
 	if version == "" {
@@ -31,10 +31,10 @@ func (v View) rejectedOnRecord(version string) bool {
 
 	// The current run is newer than the stored marks, so its result comes first.
 	run := &v.Run
-	if finished(run) && version == run.Archive.Version {
+	if Succeeded(run) && version == run.Archive.Version {
 		return false
 	}
-	if finished(run) && run.Kind == tracking.KindRollback && version == run.From {
+	if Succeeded(run) && run.Kind == tracking.KindRollback && version == run.From {
 		return true
 	}
 	return version == run.Fleet.Undone || slices.Contains(run.Rejected, version)
@@ -120,7 +120,7 @@ func (v *View) explicitTargets(usual string) (all []string) {
 	usualUnobtainable := v.Fleet && usual != "" && !v.anyHas(usual)
 	for _, id := range v.reportingIDs() {
 		for _, version := range v.versionsOn(id) {
-			if version == v.runningVersion(id) || version == usual {
+			if version == v.RunningVersion(id) || version == usual {
 				continue
 			}
 			if slices.Contains(all, version) || v.retraction(version) != nil {
@@ -147,7 +147,7 @@ func (v *View) isTargetByName(version, usual string) bool {
 	if version == LastGood(&v.Run) || version == v.leftByRollback() {
 		return true
 	}
-	if v.isRejected(version) {
+	if v.IsRejected(version) {
 		return true
 	}
 

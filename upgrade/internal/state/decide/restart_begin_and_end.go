@@ -99,11 +99,11 @@ func (v View) BeginRestart(restart tracking.Restart) (*runstate.Run, error) {
 	if err := v.checkRestartConflicts(); err != nil {
 		return nil, err
 	}
-	if len(restart.Named) > maxListed {
+	if len(restart.Named) > MaxListed {
 		return nil, &api.Refusal{
 			Kind:    api.Invalid,
 			Reason:  reasons.BadRequest,
-			Message: fmt.Sprintf("%d members are named, and the limit is %d", len(restart.Named), maxListed),
+			Message: fmt.Sprintf("%d members are named, and the limit is %d", len(restart.Named), MaxListed),
 			Remedy:  "name fewer, or none to restart all",
 		}
 	}
@@ -136,7 +136,7 @@ func (v View) BeginRestart(restart tracking.Restart) (*runstate.Run, error) {
 // upgrade could start.
 func (v *View) checkRestartOutage(restart *tracking.Restart) error {
 	isPending := func(id string) bool { return slices.Contains(restart.Pending, id) }
-	risksQuorum := slices.ContainsFunc(v.indispensable(), isPending)
+	risksQuorum := slices.ContainsFunc(v.Indispensable(), isPending)
 	if !risksQuorum && !v.Fleet {
 		return nil
 	}
@@ -195,7 +195,7 @@ func (v *View) checkRestartConflicts() error {
 		}
 	}
 
-	if catchingUp := v.slots(); len(catchingUp) > 0 {
+	if catchingUp := v.Slots(); len(catchingUp) > 0 {
 		return &api.Refusal{
 			Kind:    api.Conflict,
 			Reason:  reasons.OnTrial,
@@ -226,7 +226,7 @@ func (v *View) requireMembers(ids []string) error {
 				Kind:    api.Invalid,
 				Reason:  reasons.NoSuchMember,
 				Message: fmt.Sprintf("there is no member %.300q", id),
-				Remedy:  "the members are: " + nameMembers(memberIDs(v.Members)),
+				Remedy:  "the members are: " + NameMembers(memberIDs(v.Members)),
 			}
 		}
 	}
@@ -236,10 +236,10 @@ func (v *View) requireMembers(ids []string) error {
 // fillPending refills restart.Pending, the members that have yet to restart, with those whose IDs sort after the cursor
 // restart.After. The list is bounded, to keep the record small.
 func (v *View) fillPending(restart *tracking.Restart) {
-	unlisted := memberIDsWhere(v.Members, func(id string) bool { return id > restart.After })
+	unlisted := MemberIDsWhere(v.Members, func(id string) bool { return id > restart.After })
 	restart.Total = max(restart.Total, restart.Done+len(restart.Pending)+len(unlisted))
 
-	added := unlisted[:min(len(unlisted), maxListed-len(restart.Pending))]
+	added := unlisted[:min(len(unlisted), MaxListed-len(restart.Pending))]
 	restart.Pending = append(restart.Pending, added...)
 
 	// Advance the cursor. An empty one means that no more members follow.
@@ -307,7 +307,7 @@ func Permitted(t *tracking.Turn) bool {
 	if t == nil {
 		return false
 	}
-	return isRestarting(*t) || t.State == tracking.Accepted
+	return IsRestarting(*t) || t.State == tracking.Accepted
 }
 
 // endRestart returns the step that ends the rolling restart and records its result. An empty reason means success.
@@ -364,7 +364,7 @@ func (v *View) explainFailedRestart(restart *tracking.Restart, cause string) {
 	}
 
 	if untouched := v.membersWithoutRestartTurn(restart); len(untouched) > 0 {
-		restart.Result += "; not restarted: " + nameMembers(untouched)
+		restart.Result += "; not restarted: " + NameMembers(untouched)
 	}
 	if cause != "" {
 		restart.Result = cause + "; " + restart.Result
@@ -396,7 +396,7 @@ func (v *View) membersWithoutRestartTurn(restart *tracking.Restart) []string {
 
 	// Pending is bounded, and omits the members whose IDs sort after restart.After.
 	if restart.After != "" {
-		unlisted := memberIDsWhere(v.Members, func(id string) bool { return id > restart.After })
+		unlisted := MemberIDsWhere(v.Members, func(id string) bool { return id > restart.After })
 		members = append(members, unlisted...)
 	}
 	return members

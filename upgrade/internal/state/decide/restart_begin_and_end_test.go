@@ -41,9 +41,9 @@ func TestRestartOfLargeFleet(t *testing.T) {
 	var order []string
 	for v.Run.Restart.InProgress() {
 		restart := v.Run.Restart
-		if len(restart.Pending) > maxListed || restart.Total != members {
+		if len(restart.Pending) > MaxListed || restart.Total != members {
 			t.Fatalf("%d of %d members are listed, want at most %d of %d",
-				len(restart.Pending), restart.Total, maxListed, members)
+				len(restart.Pending), restart.Total, MaxListed, members)
 		}
 		if restart.Turn != nil {
 			order = append(order, restart.Turn.Member)
@@ -52,7 +52,7 @@ func TestRestartOfLargeFleet(t *testing.T) {
 		v.Run = v.coordinateRestart().Run
 	}
 
-	followers := memberIDsWhere(v.Members, func(id string) bool { return id != v.Self })
+	followers := MemberIDsWhere(v.Members, func(id string) bool { return id != v.Self })
 	if want := append(followers, v.Self); !slices.Equal(order, want) {
 		t.Errorf("restarted %v, want %v", order, want)
 	}

@@ -190,7 +190,7 @@ func (v *View) grantRestart() Step {
 	if left := v.Local.Restart.StaggerLeft; left > 0 {
 		return v.restartWaits(&tracking.Waiting{
 			Reason:  reasons.Staggering,
-			Message: "it leaves " + formatDuration(restart.Stagger) + " between members",
+			Message: "it leaves " + FormatDuration(restart.Stagger) + " between members",
 			Do:      "nothing",
 			Until:   v.Now.Add(left),
 			Owner:   "--stagger",
@@ -226,7 +226,7 @@ func (v *View) refreshPending(restart *tracking.Restart) {
 // waits for them, and fails after fleetSkipTimeout.
 func (v *View) awaitUnableMembers() Step {
 	pending := v.Run.Restart.Pending
-	names := nameMembers(pending)
+	names := NameMembers(pending)
 	wait := &tracking.Waiting{
 		Reason:  reasons.MemberUnhealthy,
 		Member:  pending[0],
@@ -306,7 +306,7 @@ func reportsObstacle(t *tracking.Turn) bool {
 // for.
 func (v *View) restartTimedOut() Step {
 	restart := v.Run.Restart
-	elapsed := formatDuration(v.Local.Restart.Elapsed)
+	elapsed := FormatDuration(v.Local.Restart.Elapsed)
 	if restart.Drain {
 		// The drain is withdrawn rather than failed, so a command that still waits for it can ask again.
 		return v.WithdrawDrain("it made no progress for " + elapsed + waitSuffix(restart.Waiting))

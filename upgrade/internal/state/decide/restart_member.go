@@ -157,7 +157,7 @@ func (v *View) beforeDrain() Step {
 		return v.reportWait(v.commitWait())
 	}
 
-	if v.leader() == "" {
+	if v.Leader() == "" {
 		return Step{Wait: 50 * time.Millisecond} // no leader could answer a request
 	}
 	if v.MustTransferLeadership() {

@@ -14,8 +14,8 @@ import (
 // KnownObstacle returns a refusal if a member's report shows that it cannot roll back to version to, and otherwise nil.
 // If includeChecks is set, a check that the member failed in the recorded rollback counts too.
 func (v *View) KnownObstacle(id, to string, includeChecks bool) *api.Refusal {
-	running := v.runningVersion(id)
-	if v.irreversible(id) && running != to {
+	running := v.RunningVersion(id)
+	if v.Irreversible(id) && running != to {
 		return &api.Refusal{
 			Kind:    api.NotReady,
 			Reason:  reasons.DataNotReadable,
@@ -36,7 +36,7 @@ func (v *View) KnownObstacle(id, to string, includeChecks bool) *api.Refusal {
 		}
 	}
 
-	check := v.checkResult(id)
+	check := v.CheckResult(id)
 	checkFailed := check != nil && check.Text != ""
 	if includeChecks && checkFailed && v.Run.Kind == tracking.KindRollback {
 		return &api.Refusal{
@@ -96,7 +96,7 @@ func (v *View) unjustifiedExclusions(excluded, unable []string) []string {
 	justified := unable
 	if v.Fleet && len(excluded) > 0 {
 		to := v.RollbackPlan().To
-		lacking := memberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })
+		lacking := MemberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })
 		justified = slices.Concat(unable, lacking)
 	}
 	return slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
@@ -138,7 +138,7 @@ func LacksTarget(reason string) bool {
 func (v *View) Staying(r *runstate.Run) []string {
 	var all []string
 	for _, id := range r.Forgotten {
-		running := v.runningVersion(id)
+		running := v.RunningVersion(id)
 		if v.Healthy(id) && running != "" && running != r.Archive.Version {
 			all = append(all, id+" stays on "+running)
 		}

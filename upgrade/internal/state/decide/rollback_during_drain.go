@@ -79,7 +79,7 @@ func (v *View) rollbackNeedsHolder(launch Launch, holder string) bool {
 	}
 
 	// The others need a leader among them and, outside fleets, a voter that can take over from it.
-	if v.Standalone() || v.isLeader(holder) {
+	if v.Standalone() || v.IsLeader(holder) {
 		return true
 	}
 	others := v.Without([]string{holder})

@@ -72,7 +72,7 @@ func (v *View) versionBeforeRun() string {
 
 	// The history omits a version that a cancelled run installed on all members.
 	shared := v.sharedVersion(v.reportingIDs())
-	if shared != "" && shared != release && !v.isRejected(shared) {
+	if shared != "" && shared != release && !v.IsRejected(shared) {
 		return shared
 	}
 
@@ -166,8 +166,9 @@ func (v *View) cancelledBeforeAnyChange() bool {
 		if v.Reports[id].Version != run.Back.To {
 			return false
 		}
-		// In a retry, a report shows the effect of the earlier runs only if the member is reachable and has run its checks.
-		current := v.Healthy(id) && v.checkResult(id) != nil
+		// In a retry, a report shows the effect of the earlier runs only if the member is reachable and has run its
+		// checks.
+		current := v.Healthy(id) && v.CheckResult(id) != nil
 		if run.RetryOf != "" && !current {
 			return false
 		}

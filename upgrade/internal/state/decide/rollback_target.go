@@ -61,7 +61,7 @@ func (v *View) repeatsLostRollback(to string) bool {
 func (v *View) isNewerThanRunning(to string) bool {
 	newer := false
 	for _, m := range v.Members {
-		order, ordered := version.Compare(to, v.runningVersion(string(m.ID)))
+		order, ordered := version.Compare(to, v.RunningVersion(string(m.ID)))
 		if !ordered {
 			continue
 		}
@@ -143,7 +143,7 @@ func (v *View) takesPartInRollback(id, to string, rebuilt bool) bool {
 		}
 	}
 
-	running := v.runningVersion(id)
+	running := v.RunningVersion(id)
 	if running == "" {
 		return false // the member has not reported a version
 	}
@@ -164,14 +164,14 @@ func (v *View) takesPartInRollback(id, to string, rebuilt bool) bool {
 func (v *View) PossibleRollback() api.StatusRollback {
 	plan := v.RollbackPlan()
 
-	able := func(id string) bool { return v.mayRollBack(id, plan.To, v.irreversible(id)) }
+	able := func(id string) bool { return v.mayRollBack(id, plan.To, v.Irreversible(id)) }
 	migrated := slices.DeleteFunc(slices.Clone(plan.Members), able)
 	plan.Members = slices.DeleteFunc(plan.Members, func(id string) bool { return !able(id) })
 	plan.Cannot = append(plan.Cannot, migrated...)
 
 	for _, version := range plan.ByName {
 		unable := func(id string) bool {
-			return v.takesPartInRollback(id, version, false) && !v.mayRollBack(id, version, v.irreversible(id))
+			return v.takesPartInRollback(id, version, false) && !v.mayRollBack(id, version, v.Irreversible(id))
 		}
 		if !v.Fleet && v.anyMember(unable) { // a fleet skips such members
 			plan.Incomplete = append(plan.Incomplete, version)
@@ -179,7 +179,7 @@ func (v *View) PossibleRollback() api.StatusRollback {
 	}
 
 	allMigrated := len(migrated) > 0 && len(plan.Members) == 0
-	targetTooOld := len(plan.Cannot) > 0 && v.tooOld(plan.To)
+	targetTooOld := len(plan.Cannot) > 0 && v.TooOldForData(plan.To)
 	if allMigrated || targetTooOld {
 		plan.To = ""
 		plan.Further = false
@@ -198,14 +198,14 @@ func (v *View) mayRollBack(id, to string, migrated bool) bool {
 
 	facts := reversal.Facts{
 		reversal.NoTarget: !available,
-		reversal.Migrated: migrated || v.tooOld(to),
+		reversal.Migrated: migrated || v.TooOldForData(to),
 	}
 	return reversal.Decide(facts, reversal.OnRequest).Allows()
 }
 
-// irreversible reports whether the binary of a member has forbidden a rollback by calling NoWayBack. It is false in a
-// fleet: see tooOld.
-func (v *View) irreversible(id string) bool {
+// Irreversible reports whether the binary of a member has forbidden a rollback by calling NoWayBack. It is false in a
+// fleet: see TooOldForData.
+func (v *View) Irreversible(id string) bool {
 	if id == v.Self {
 		return v.Local.Irreversible
 	}
@@ -277,11 +277,11 @@ func (v *View) ResumesRollback() bool {
 	return v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Failed && v.anyHas(v.Run.Archive.Version)
 }
 
-// rollbackAbandoned reports whether the run is a rollback that was cancelled or dismissed after it had reached only some
-// of the members. The history would take its target for a release that has stopped halfway.
+// rollbackAbandoned reports whether the run is a rollback that was cancelled or dismissed after it had reached only
+// some of the members. The history would take its target for a release that has stopped halfway.
 func (v *View) rollbackAbandoned() bool {
 	run := &v.Run
-	if run.Status != tracking.None || finished(run) || v.Fleet { // a fleet's record names the target
+	if run.Status != tracking.None || Succeeded(run) || v.Fleet { // a fleet's record names the target
 		return false
 	}
 	return v.rollbackHasTakenEffect() && v.AnyRuns(run.From)
@@ -292,7 +292,7 @@ func (v *View) rollbackAbandoned() bool {
 func (v *View) AllOnTarget(without []string) bool {
 	rest := slices.DeleteFunc(v.reportingIDs(), func(id string) bool { return slices.Contains(without, id) })
 	for _, id := range rest {
-		if v.runningVersion(id) != v.Run.Archive.Version {
+		if v.RunningVersion(id) != v.Run.Archive.Version {
 			return false
 		}
 	}
@@ -307,8 +307,8 @@ func (v *View) neverRanOnAll(version string) bool {
 	return upToDate && !slices.Contains(history, version)
 }
 
-// runningVersion returns the version that a member reports running, or "" if it has not reported one.
-func (v *View) runningVersion(id string) string {
+// RunningVersion returns the version that a member reports running, or "" if it has not reported one.
+func (v *View) RunningVersion(id string) string {
 	if id == v.Self {
 		return v.Local.Version
 	}
@@ -347,7 +347,7 @@ func (v *View) VersionUndoneBy(to string) string {
 		return release
 	}
 	for _, id := range v.reportingIDs() {
-		if running := v.runningVersion(id); running != to {
+		if running := v.RunningVersion(id); running != to {
 			return running
 		}
 	}

@@ -34,8 +34,8 @@ func goesForward(r *runstate.Run) bool {
 	return slices.Contains(r.Rejected, r.Archive.Version)
 }
 
-// undoesFinished reports whether the rollback r leaves a release that has run on all members. A fix for that release may
-// have reached some of them since.
+// undoesFinished reports whether the rollback r leaves a release that has run on all members. A fix for that release
+// may have reached some of them since.
 func undoesFinished(r *runstate.Run) bool { return ranLast(r) != "" && ranLast(r) != r.Archive.Version }
 
 // NoteTrouble records in a new rollback what is known against the release that it leaves, because the alarms end while
@@ -112,7 +112,7 @@ func (v *View) ComparesAfterLocalRollback(from string) bool {
 	if run.Kind == tracking.KindRollback {
 		return run.From == from && v.ComparesReplicas() && run.Status != tracking.Finished
 	}
-	ranOnAll := finished(run) && run.Archive.Version == from
+	ranOnAll := Succeeded(run) && run.Archive.Version == from
 	return ranOnAll && Judges(run) && !hasReplicaAlarm(run, from)
 }
 
@@ -151,7 +151,7 @@ func (v *View) mayHoldRollback(a runstate.RunAnalysis) bool {
 
 // HeldRollback reports whether the run is a rollback that an alarm has brought to a stop.
 func (v *View) HeldRollback() bool {
-	return v.Run.Kind == tracking.KindRollback && v.pausedForAlarm() && len(v.Run.Turns) == 0
+	return v.Run.Kind == tracking.KindRollback && v.PausedForAlarm() && len(v.Run.Turns) == 0
 }
 
 // leftByRollback returns the version that the run leaves, if it is a rollback, and otherwise "".
@@ -187,17 +187,4 @@ func (v *View) failFinishedRollback() Step {
 		run.Ran = []string{run.Archive.Version, run.From} // as after a rollback that has stopped halfway
 	}
 	return v.FailRun(run, failure.Member, failure.Reason, failure.Member+" "+failure.Text)
-}
-
-// awaitedVerdict returns the result of a member whose requests have only failed since this rollback, or nil.
-func (v *View) awaitedVerdict() *tracking.Analysis {
-	if v.Run.Kind != tracking.KindRollback {
-		return nil
-	}
-	for _, m := range v.Members {
-		if a := v.analysisOf(string(m.ID)); a != nil && a.Verdict == tracking.VerdictPending {
-			return a
-		}
-	}
-	return nil
 }

@@ -16,8 +16,8 @@ func (v *View) rolePaths() string {
 	keys := strings.Fields(v.Run.RolePaths)
 	for _, member := range v.Members {
 		id := string(member.ID)
-		checked := v.checkResult(id)
-		if checked != nil && checked.RolePaths != "" && v.runningVersion(id) != v.RunVersion() {
+		checked := v.CheckResult(id)
+		if checked != nil && checked.RolePaths != "" && v.RunningVersion(id) != v.RunVersion() {
 			keys = Union(keys, strings.Fields(checked.RolePaths))
 		}
 	}
@@ -32,7 +32,7 @@ func (v *View) FailingOnOthers() (keys []string) {
 		return nil
 	}
 
-	resultOf := v.verdictsOn(v.Local.Version)
+	resultOf := v.VerdictsOn(v.Local.Version)
 	first := true
 	for _, member := range v.Members {
 		id := string(member.ID)

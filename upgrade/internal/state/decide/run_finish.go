@@ -16,7 +16,7 @@ func (v *View) finish(done int) Step {
 	if len(v.Run.Turns) > 0 {
 		return Step{}
 	}
-	if failed := v.wave().Failed; done == 0 && len(failed) > 0 {
+	if failed := v.CurrentWave().Failed; done == 0 && len(failed) > 0 {
 		first := failed[0]
 		return v.FailRun(v.Draft(), first.Member, first.Reason, first.Member+" "+first.Text)
 	}
@@ -41,8 +41,8 @@ func (v *View) finish(done int) Step {
 // describeFinishedRun returns the part of the final message that states what the finished run has installed, and where.
 func (v *View) describeFinishedRun(run *runstate.Run) string {
 	isRollback := run.Kind == tracking.KindRollback
-	members := namesOrCount(memberIDsWhere(v.Participants(), v.Finished))
-	took := formatDuration(v.Now.Sub(run.Started))
+	members := NamesOrCount(MemberIDsWhere(v.Participants(), v.Finished))
+	took := FormatDuration(v.Now.Sub(run.Started))
 
 	text := fmt.Sprintf("finished: %s on %s in %s", Title(run.Archive), members, took)
 	if isRollback {
@@ -54,7 +54,7 @@ func (v *View) describeFinishedRun(run *runstate.Run) string {
 	if staying := v.Staying(run); len(staying) > 0 {
 		text += "; " + strings.Join(staying, ", ")
 	}
-	if !noTurnGranted(run) {
+	if !NoTurnGranted(run) {
 		return text
 	}
 
@@ -72,8 +72,8 @@ func (v *View) describeFinishedRun(run *runstate.Run) string {
 // unreachable members, or "" if there are none.
 func (v *View) describeMissingMembers() string {
 	text := ""
-	if wave := v.wave(); len(wave.Failed) > 0 {
-		text += "; failed: " + list(failedMembers(wave), " ")
+	if wave := v.CurrentWave(); len(wave.Failed) > 0 {
+		text += "; failed: " + ListNames(FailedMembers(wave), " ")
 	}
 	if v.Fleet {
 		if skipped := v.describeSkipped(); skipped != "" {
@@ -82,13 +82,13 @@ func (v *View) describeMissingMembers() string {
 	}
 
 	// Name the members that became unreachable after their turns.
-	down := v.unhealthyExcept("")
+	down := v.UnhealthyExcept("")
 	if v.Fleet {
 		// A fleet's unreachable members that had no turn are named above.
 		down = slices.DeleteFunc(down, func(id string) bool { return !v.Finished(id) })
 	}
 	if len(down) > 0 {
-		text += "; no answer from " + nameMembers(down) + " now"
+		text += "; no answer from " + NameMembers(down) + " now"
 	}
 	return text
 }

@@ -55,7 +55,7 @@ func (c *scriptCluster) executeAfterRun(command, arg string) {
 
 	// Assertions.
 	case "targets":
-		leader := c.view(c.shared.leader())
+		leader := c.view(c.shared.Leader())
 		plan := leader.RollbackPlan()
 		c.expect(strings.TrimSpace(plan.To+" "+plan.LastGood), arg)
 	case "compares":
@@ -85,7 +85,7 @@ func (c *scriptCluster) judge(id, verdict string) *tracking.Analysis {
 
 // nextRun returns a run that takes all members from the leader's version to another.
 func (c *scriptCluster) nextRun(kind, to string) runstate.Run {
-	v := c.view(c.shared.leader())
+	v := c.view(c.shared.Leader())
 	return runstate.Run{
 		ID: c.newID(), Kind: kind, Status: tracking.Working, Started: v.Now, Rules: scriptRules, Ran: v.Run.Ran,
 		From: v.Local.Version, Archive: runstate.Archive{Version: to, Sums: to},
@@ -100,7 +100,7 @@ func (c *scriptCluster) install(version string) {
 }
 
 func (c *scriptCluster) undo(automatic bool) {
-	v := c.view(c.shared.leader())
+	v := c.view(c.shared.Leader())
 	next := c.nextRun(tracking.KindRollback, v.RollbackPlan().To)
 	next.RollbackOf = v.Run.Chain()
 	if automatic {
@@ -115,7 +115,7 @@ func (c *scriptCluster) undo(automatic bool) {
 // roles returns the roles that follow from the record for a member's current process.
 func (c *scriptCluster) roles(id string) string {
 	v := c.view(id)
-	leader := c.view(c.shared.leader())
+	leader := c.view(c.shared.Leader())
 
 	var roles []string
 	if v.LeftOnOldVersion() {

@@ -108,7 +108,7 @@ func (c *scriptCluster) execute(command, arg string) {
 		c.shared.CarryAlarm(&next)
 		*run = next
 	case "restart":
-		next, err := c.view(c.shared.leader()).BeginRestart(tracking.Restart{ID: "restart", Rules: scriptRules})
+		next, err := c.view(c.shared.Leader()).BeginRestart(tracking.Restart{ID: "restart", Rules: scriptRules})
 		c.must(err)
 		*run = *next
 	case "pause":
@@ -124,7 +124,7 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "cancel":
 		run.Wish = tracking.Cancel
 	case "rollback":
-		leader := c.view(c.shared.leader())
+		leader := c.view(c.shared.Leader())
 		next, err := leader.QueueRollback(runstate.Back{Run: "rollback", Rules: scriptRules})
 		c.must(err)
 		*run = next
@@ -188,7 +188,7 @@ func (c *scriptCluster) runUntil(want string) {
 	var steps []string
 	for range 500 {
 		allIdle := true
-		for _, id := range memberIDsWhere(c.shared.Members, c.shared.Healthy) {
+		for _, id := range MemberIDsWhere(c.shared.Members, c.shared.Healthy) {
 			step := c.step(id)
 			line := id + ": " + step
 			if line == want {

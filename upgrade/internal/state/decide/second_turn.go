@@ -23,7 +23,7 @@ func (v *View) mayDefer(turn tracking.Turn, deferredFirst int) bool {
 
 	// A run allows one such member, plus one per hundred members: an unrelated outage that coincides with a restart
 	// looks like a bad release, and large runs occasionally meet one.
-	allowance := min(1+len(v.Members)/limits.SecondTurnOneIn, maxListed)
+	allowance := min(1+len(v.Members)/limits.SecondTurnOneIn, MaxListed)
 	used := len(v.Run.Analyzed().Deferred) + deferredFirst
 	if used >= allowance {
 		return false
@@ -32,7 +32,7 @@ func (v *View) mayDefer(turn tracking.Turn, deferredFirst int) bool {
 	if v.deferred(turn.Member) {
 		return false // this was its second turn
 	}
-	if v.holdsQuorum(turn.Member) || v.Run.Wish == tracking.Cancel {
+	if v.HoldsQuorum(turn.Member) || v.Run.Wish == tracking.Cancel {
 		return false // a voter of a quorum gets no second turn, and a cancelled run grants no more turns
 	}
 	return !v.isCanary(v.Run) // a failed canary always aborts the upgrade

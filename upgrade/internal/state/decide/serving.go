@@ -5,90 +5,8 @@ import (
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
-	"github.com/leaderlast/leaderlast/upgrade/api"
-	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
-
-// notServing returns the reason why m serves no clients, as far as the record shows; "" if it does.
-func (v *View) notServing(m cluster.Member) string {
-	id := string(m.ID)
-	report := v.Reports[id]
-	turn := v.Run.Turn(id)
-
-	if turn != nil {
-		startingUp := turn.State == tracking.Rejoining && !m.Healthy
-		if turn.State == tracking.Restarting || startingUp {
-			return reasons.NotBackYet
-		}
-	}
-
-	switch {
-	case v.stalled(id) && UnderWay(&v.Run):
-		return reasons.NoProgress
-	case !m.Healthy:
-		return reasons.MemberUnhealthy
-	case v.failsHealthRoute(id):
-		return reasons.Drained
-	case v.tooOld(v.runningVersion(id)):
-		return reasons.Outdated
-	case report.Presence.Hung:
-		return reasons.NotRunning
-	}
-
-	// During its turn, a member reports its own trouble. An unwritable journal does not affect clients.
-	if turn != nil {
-		troubled := v.hasRejoinReport(*turn) && report.Rejoin.Trouble != ""
-		if troubled && report.Rejoin.Reason != reasons.JournalNotWritable {
-			return report.Rejoin.Reason
-		}
-		if wait := v.waitOf(id); wait != nil && wait.Reason == reasons.ServerNotReady {
-			return reasons.ServerNotReady
-		}
-	}
-
-	neverReported := v.Fleet && report.Boot == ""
-	if report.Presence.Unready || neverReported {
-		return reasons.ServerNotReady
-	}
-	return ""
-}
-
-// MembersServing returns the check that counts the serving members of a fleet, and warns if too few serve.
-func (v *View) MembersServing() api.Check {
-	serving := situation.CountServing(v.statusForServingCount())
-
-	check := api.Check{
-		ID:        api.CheckServing,
-		Severity:  api.Warning,
-		Skippable: true,
-		Result:    api.Pass,
-		At:        v.Now,
-		Title:     serving.String() + ".",
-		Seen:      serving.Why,
-		Why:       "a member can send heartbeats and still refuse its clients",
-	}
-
-	// Only healthy members are expected to serve, since members-healthy reports those that do not respond.
-	expected := max(serving.Needed, len(v.healthyIDs()))
-	if serving.Count < expected {
-		check.Result = api.Fail
-		check.Fix.Text = "run status for the next steps"
-	}
-	return check
-}
-
-// statusForServingCount returns just enough of a status for situation.CountServing. Every member is marked as Healthy,
-// so that only NotServing decides: it already has a reason for an unhealthy member.
-func (v *View) statusForServingCount() *api.Status {
-	status := api.Status{Fleet: v.StatusFleet()}
-	for _, m := range v.Members {
-		member := api.StatusMember{ID: string(m.ID), Healthy: true, NotServing: v.notServing(m)}
-		status.Members = append(status.Members, member)
-	}
-	return &status
-}
 
 // CostOfStop describes the outage that begins if the local member stops now, or returns "" if the others can spare it.
 // The view need not have the members' reports.
@@ -117,12 +35,12 @@ func (v *View) CostOfStop() string {
 	}
 
 	cost := "this stop costs the quorum"
-	if v.quorumless() {
+	if v.Quorumless() {
 		cost = "this stop leaves too few servers"
 	}
 	cost += fmt.Sprintf(": %d of %d are left, and %d are needed", othersUp, voters, needed)
 	if len(down) > 0 {
-		cost += "; down, stopping or drained: " + nameMembers(down)
+		cost += "; down, stopping or drained: " + NameMembers(down)
 	}
 	return cost
 }
@@ -143,7 +61,7 @@ func (v *View) serves(member cluster.Member) bool {
 	if report.Boot == "" || report.Presence.Unready {
 		return false
 	}
-	if v.tooOld(v.runningVersion(id)) {
+	if v.TooOldForData(v.RunningVersion(id)) {
 		return false
 	}
 	return !v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
@@ -153,5 +71,5 @@ func (v *View) serves(member cluster.Member) bool {
 // the new version since. Its heartbeats may return before that report, and do not show that it serves.
 func (v *View) vanishedAndNotReportedBack(id string) bool {
 	lostInThisRun := id == v.Run.Wave.Lost && v.Run.Status == tracking.Working
-	return lostInThisRun && v.runningVersion(id) != v.Run.Archive.Version
+	return lostInThisRun && v.RunningVersion(id) != v.Run.Archive.Version
 }

@@ -80,14 +80,14 @@ func (v *View) beginSnapshotTrial(run runstate.Run, turn tracking.Turn) Step {
 		return endWait(run, turn.Member)
 	}
 
-	candidates := memberIDsWhere(v.Participants(), v.canTakeTrialSnapshot)
+	candidates := MemberIDsWhere(v.Participants(), v.canTakeTrialSnapshot)
 	if follower := v.chooseSnapshotFollower(candidates); follower != "" {
 		run.Turn(turn.Member).Snapshot = follower
 		return writeRun(run)
 	}
 
 	// A candidate may become available when the unhealthy members return.
-	if len(candidates) > 0 && len(v.unhealthyExcept("")) > 0 {
+	if len(candidates) > 0 && len(v.UnhealthyExcept("")) > 0 {
 		return v.waitForTrial(turn, "no follower can be spared for a snapshot")
 	}
 
@@ -103,7 +103,7 @@ func (v *View) canTakeTrialSnapshot(id string) bool {
 	if !member.Voter || member.Leader {
 		return false
 	}
-	return v.Finished(id) && v.standing(id).Damaged == ""
+	return v.Finished(id) && v.Standing(id).Damaged == ""
 }
 
 // chooseSnapshotFollower returns the member that takes the snapshot of the trial, or "" if none of candidates can do
@@ -118,7 +118,7 @@ func (v *View) chooseSnapshotFollower(candidates []string) string {
 
 	// The snapshot may crash the follower, so the cluster must be able to spare it.
 	for _, id := range candidates {
-		if !v.Healthy(id) || v.stalled(id) {
+		if !v.Healthy(id) || v.Stalled(id) {
 			continue
 		}
 		if cluster.SafeToStop(v.Members, cluster.MemberID(id)) == nil {
@@ -203,8 +203,8 @@ func Proven(r *runstate.Run, chain, version string) bool {
 	return len(r.Ran) == 0 || r.Ran[len(r.Ran)-1] == version
 }
 
-// FollowsRelease reports whether the local member, in its turn of an upgrade, is about to follow an upgraded leader with
-// its old binary, or already does.
+// FollowsRelease reports whether the local member, in its turn of an upgrade, is about to follow an upgraded leader
+// with its old binary, or already does.
 func (v *View) FollowsRelease() bool {
 	turn := v.Run.Turn(v.Self)
 	if turn == nil || v.Run.Kind == tracking.KindRollback || !beforeRestart(*turn) {

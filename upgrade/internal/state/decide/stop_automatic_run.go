@@ -68,8 +68,8 @@ func (v *View) Object(why tracking.Waiting) *runstate.Run {
 
 	// A run that has changed no member is cancelled. A failed member counts as changed, and so does a deferred one,
 	// which canary analysis has rolled back.
-	anyFailed := len(v.wave().Failed) > 0 || len(run.Analyzed().Deferred) > 0
-	untouched := len(permittedToRestart) == 0 && !anyFailed && v.countUpgraded(v.Members) == 0
+	anyFailed := len(v.CurrentWave().Failed) > 0 || len(run.Analyzed().Deferred) > 0
+	untouched := len(permittedToRestart) == 0 && !anyFailed && v.CountUpgraded(v.Members) == 0
 	if untouched {
 		v.cancelForObjection(&run, why)
 		return &run
@@ -97,13 +97,13 @@ func (v *View) cancelForObjection(run *runstate.Run, why tracking.Waiting) {
 
 // pauseForObjection pauses the draft run on behalf of the update policy, and records why as an objection.
 func (v *View) pauseForObjection(run *runstate.Run, why tracking.Waiting) {
-	pausedForAlarm := v.pausedForAlarm()
-	if pausedForAlarm {
+	PausedForAlarm := v.PausedForAlarm()
+	if PausedForAlarm {
 		run.Analysis.Held = false // a later resume must not count as overruling the alarm
 	}
 
 	// The policy becomes the author of a new pause. It also takes over an alarm's pause, which must outlast the alarm.
-	if run.Wish != tracking.Pause || pausedForAlarm {
+	if run.Wish != tracking.Pause || PausedForAlarm {
 		run.Wish = tracking.Pause
 		run.PausedBy = ByPolicy
 		run.PausedAt = v.Now
@@ -127,19 +127,19 @@ func (v *View) awaitsRestart(m cluster.Member) bool {
 	if v.Fleet && !m.Healthy {
 		return false // a fleet skips it
 	}
-	return !v.Finished(id) && v.failure(id) == nil
+	return !v.Finished(id) && v.ToleratedFailure(id) == nil
 }
 
 // migrated reports whether the release of the run has declared an irreversible data migration (NoWayBack). Outside a
 // fleet it needs the reports.
 func (v *View) migrated() bool {
-	if v.tooOld(v.Run.From) {
+	if v.TooOldForData(v.Run.From) {
 		return true
 	}
 
 	release := v.RunVersion()
 	return v.anyMember(func(id string) bool {
-		return v.irreversible(id) && v.runningVersion(id) == release
+		return v.Irreversible(id) && v.RunningVersion(id) == release
 	})
 }
 

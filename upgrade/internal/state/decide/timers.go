@@ -100,9 +100,9 @@ func (t *Timers) observeRestart(now time.Time, v *View) {
 
 // observeAbsent times the missed heartbeats of fleet members that are catching up or restarting.
 func (t *Timers) observeAbsent(now time.Time, v *View) {
-	absent := v.slots()
+	absent := v.Slots()
 	for _, turn := range v.Run.Turns {
-		if v.Fleet && isRestarting(turn) {
+		if v.Fleet && IsRestarting(turn) {
 			absent = append(absent, turn.Member)
 		}
 	}
@@ -131,7 +131,7 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 			delete(t.wrongBinary, id)
 		}
 
-		rejoined := turn.State == tracking.Rejoining && v.Healthy(id) && v.hasRejoinReport(turn)
+		rejoined := turn.State == tracking.Rejoining && v.Healthy(id) && v.HasRejoinReport(turn)
 		if rejoined && report.Rejoin.Trouble == "" {
 			t.healthy.track(now, id, report.Rejoin.Boot)
 		} else {
@@ -251,7 +251,7 @@ func (s stopwatches) read(now time.Time) map[string]time.Duration {
 // in a process that the turn does not know. The coordinator then waits briefly for the member to report the cause, such
 // as a local rollback.
 func (v *View) RestartedWithWrongBinary(t tracking.Turn, r runstate.Report) bool {
-	mayHaveRestarted := isRestarting(t) || t.State == tracking.TurnFailed
+	mayHaveRestarted := IsRestarting(t) || t.State == tracking.TurnFailed
 	unknownProcess := r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot
 	return mayHaveRestarted && unknownProcess && r.Program != t.Digest
 }

@@ -13,7 +13,7 @@ import (
 // A failure within Rollout.MaxFailures moves from Run.Turns to Wave.Failed, and the run continues. Any other failure
 // stays in Run.Turns until the remaining turns have ended.
 
-// maxFailureText is the number of bytes that the run keeps of a failure's text. Only the first maxNamed failures keep
+// maxFailureText is the number of bytes that the run keeps of a failure's text. Only the first MaxNamed failures keep
 // any text.
 const maxFailureText = 400
 
@@ -47,7 +47,7 @@ func (v *View) handleFailedTurn(turn tracking.Turn, reason, text string) Step {
 
 // tolerates reports whether the run goes on after turn has failed for reason.
 func (v *View) tolerates(turn tracking.Turn, reason string) bool {
-	if v.wave().Number <= 1 {
+	if v.CurrentWave().Number <= 1 {
 		return false // a failed canary always aborts the run
 	}
 	if !v.belowMaxFailures() {
@@ -70,7 +70,7 @@ func (v *View) tolerates(turn tracking.Turn, reason string) bool {
 }
 
 // belowMaxFailures reports whether the run can tolerate another failed member.
-func (v *View) belowMaxFailures() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
+func (v *View) belowMaxFailures() bool { return len(v.CurrentWave().Failed) < v.rollout().MaxFailures }
 
 // failureLimitSuffix returns a clause for a failure message that explains why --max-failures does not cover the
 // failure. It returns "" if the run tolerates no failures, or if the limit is not the cause.
@@ -79,7 +79,7 @@ func (v *View) failureLimitSuffix() string {
 	switch {
 	case maxFailures == 0:
 		return ""
-	case v.wave().Number <= 1:
+	case v.CurrentWave().Number <= 1:
 		return "; a failed canary always aborts the run"
 	case !v.belowMaxFailures():
 		return fmt.Sprintf("; that is more than max-failures %d allows", maxFailures)
@@ -90,7 +90,7 @@ func (v *View) failureLimitSuffix() string {
 // tolerate returns the step that records failure, and continues the run without its member.
 func (v *View) tolerate(failure runstate.Failure) Step {
 	text := fmt.Sprintf("failure %d of %d tolerated; the run goes on without it: %s",
-		len(v.wave().Failed)+1, v.rollout().MaxFailures, failure.Text)
+		len(v.CurrentWave().Failed)+1, v.rollout().MaxFailures, failure.Text)
 
 	step := v.dropTurn(failure.Member, "member.tolerated", text)
 	v.noteFailure(&step.Run, failure)
@@ -102,7 +102,7 @@ func (v *View) noteFailure(run *runstate.Run, failure runstate.Failure) {
 	run.Wave.Of = run.ID
 
 	// Drop or truncate the text, to keep the record small.
-	if len(run.Wave.Failed) >= maxNamed {
+	if len(run.Wave.Failed) >= MaxNamed {
 		failure.Text = ""
 	} else {
 		truncated := failure.Text[:min(len(failure.Text), maxFailureText)]
@@ -112,9 +112,9 @@ func (v *View) noteFailure(run *runstate.Run, failure runstate.Failure) {
 	run.Wave.Failed = append(slices.Clip(run.Wave.Failed), failure)
 }
 
-// failure returns the tolerated failure of member in this run, or nil if there is none.
-func (v *View) failure(member string) *runstate.Failure {
-	failed := v.wave().Failed
+// ToleratedFailure returns the tolerated failure of member in this run, or nil if there is none.
+func (v *View) ToleratedFailure(member string) *runstate.Failure {
+	failed := v.CurrentWave().Failed
 	for i := range failed {
 		if failed[i].Member == member {
 			return &failed[i]
@@ -123,21 +123,21 @@ func (v *View) failure(member string) *runstate.Failure {
 	return nil
 }
 
-// failedMembers returns the IDs of the members in w.Failed.
-func failedMembers(w runstate.Wave) (ids []string) {
+// FailedMembers returns the IDs of the members in w.Failed.
+func FailedMembers(w runstate.Wave) (ids []string) {
 	for _, f := range w.Failed {
 		ids = append(ids, f.Member)
 	}
 	return ids
 }
 
-// inTurnOrFailed returns the set of members that cannot be granted a turn, because they have one or have failed.
-func (v *View) inTurnOrFailed() map[string]bool {
+// InTurnOrFailed returns the set of members that cannot be granted a turn, because they have one or have failed.
+func (v *View) InTurnOrFailed() map[string]bool {
 	ids := map[string]bool{}
 	for _, t := range v.Run.Turns {
 		ids[t.Member] = true
 	}
-	for _, f := range v.wave().Failed {
+	for _, f := range v.CurrentWave().Failed {
 		ids[f.Member] = true
 	}
 	return ids
@@ -146,11 +146,11 @@ func (v *View) inTurnOrFailed() map[string]bool {
 // hasFatalFailure reports whether a failed turn will end the run once the other active turns have ended. A failure is
 // not fatal if its member gets a second turn, or if MaxFailures covers it.
 func (v *View) hasFatalFailure() bool {
-	failures := len(v.wave().Failed)
+	failures := len(v.CurrentWave().Failed)
 	deferred := 0
 	for _, turn := range v.Run.Turns {
 		// A failure that is recorded already has been counted.
-		if turn.State != tracking.TurnFailed || v.failure(turn.Member) != nil {
+		if turn.State != tracking.TurnFailed || v.ToleratedFailure(turn.Member) != nil {
 			continue
 		}
 		if v.mayDefer(turn, deferred) {
@@ -171,14 +171,14 @@ func (v *View) hasFatalFailure() bool {
 func (v *View) noteOtherFailures(run *runstate.Run, member string) string {
 	for _, turn := range run.Turns {
 		otherFailed := turn.State == tracking.TurnFailed && turn.Member != member
-		if otherFailed && v.failure(turn.Member) == nil {
+		if otherFailed && v.ToleratedFailure(turn.Member) == nil {
 			v.noteFailure(run, runstate.Failure{Member: turn.Member, Reason: turn.Reason, Text: turn.Text})
 		}
 	}
 
-	others := slices.DeleteFunc(failedMembers(run.Wave), func(id string) bool { return id == member })
+	others := slices.DeleteFunc(FailedMembers(run.Wave), func(id string) bool { return id == member })
 	if len(others) == 0 {
 		return ""
 	}
-	return "; also failed: " + list(others, " ")
+	return "; also failed: " + ListNames(others, " ")
 }

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -114,7 +115,7 @@ func (v *View) waitForOwnTrial(trial Trial) Step {
 	wait := trialWait(v.Self, v.Local.Version)
 	if !trial.RollbackAt.IsZero() {
 		wait.Until = trial.RollbackAt
-		wait.Owner = rollbackDeadlineText("")
+		wait.Owner = RollbackDeadlineText("")
 	}
 	return v.recordWait(wait)
 }
@@ -201,3 +202,9 @@ func (v *View) trialVerbOfTurn(turn tracking.Turn) string {
 
 // maxTrialsNamed is the number of members on trial that a run's final message names.
 const maxTrialsNamed = 3
+
+// RollbackDeadlineText describes what happens at the deadline of a trial. from is the previous version, or "" if that
+// is unknown.
+func RollbackDeadlineText(from string) string {
+	return "when " + cmp.Or(from, "the previous version") + " is restored, unless the new version is healthy"
+}

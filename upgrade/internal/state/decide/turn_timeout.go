@@ -30,7 +30,7 @@ func (v *View) timeOutTurn(turn tracking.Turn) Step {
 	}
 
 	text := fmt.Sprintf("%s was %s when its timeout of %v expired", turn.Member, state, v.Plan.Rules.MemberTimeout)
-	return v.handleFailedTurn(turn, reasons.MemberTimeout, text+waitSuffix(v.waitOf(turn.Member)))
+	return v.handleFailedTurn(turn, reasons.MemberTimeout, text+waitSuffix(v.WaitOf(turn.Member)))
 }
 
 // unreachableWait returns the wait reason for a member that has become unreachable in its turn. It returns nil if the
@@ -39,10 +39,10 @@ func (v *View) unreachableWait(turn tracking.Turn) *tracking.Waiting {
 	if turn.State == tracking.Granted {
 		return nil // such a turn is revoked instead
 	}
-	if v.hasRejoinReport(turn) {
+	if v.HasRejoinReport(turn) {
 		return nil // the health gate records this wait
 	}
-	if v.recentlyRequested(turn) || v.stopping(turn) || !v.unreachableInTurn(turn) {
+	if v.recentlyRequested(turn) || v.Stopping(turn) || !v.unreachableInTurn(turn) {
 		return nil
 	}
 
@@ -63,7 +63,7 @@ func (v *View) unreachableInTurn(turn tracking.Turn) bool {
 
 	// A member that has stopped applying the log is exempt until it restarts: it may fail health probes and still take
 	// its turn.
-	exempt := v.stalled(turn.Member) && !isRestarting(turn)
+	exempt := v.Stalled(turn.Member) && !IsRestarting(turn)
 	return !exempt
 }
 
@@ -84,3 +84,23 @@ func (v *View) nextTurnDeadline() time.Duration {
 
 // overdueWait is the time until a deadline that has passed, since 0 means that there is no deadline.
 const overdueWait = time.Millisecond
+
+// TurnEnds returns when turn times out. Only the coordinator, which runs the timer, knows exactly.
+func (v *View) TurnEnds(turn tracking.Turn) time.Time {
+	latest := v.Now.Add(turn.Budget)
+	if v.Leads() || turn.Began.IsZero() {
+		return latest.Add(-v.Local.Spent[turn.Member])
+	}
+
+	// Other members compute it from the start of the turn, bounded by the recorded budget. That is off by about a
+	// minute at most if the record was unreachable for a while.
+	estimate := turn.Began.Add(v.Plan.Rules.MemberTimeout)
+	earliest := latest.Add(-budgetRewrite - time.Second)
+	if estimate.After(latest) {
+		return latest
+	}
+	if estimate.Before(earliest) {
+		return earliest
+	}
+	return estimate
+}

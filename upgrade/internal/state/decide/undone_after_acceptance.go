@@ -117,7 +117,7 @@ func (v *View) resultImpliedByRollback() (result runstate.LastWord, ok bool) {
 	if v.deferred(v.Self) {
 		return runstate.LastWord{}, false // it rolled back in its first turn of this run, and gets a second one
 	}
-	check := v.checkResult(v.Self)
+	check := v.CheckResult(v.Self)
 	if check != nil && v.Local.RollbackReason != "" {
 		return runstate.LastWord{Run: v.Run.ID, Version: v.TargetVersion(v.Self), Program: check.Target}, true
 	}
@@ -127,7 +127,7 @@ func (v *View) resultImpliedByRollback() (result runstate.LastWord, ok bool) {
 // watchesOwnBinary reports whether the run watches the local member, outside its turn, for the loss of its new binary.
 // reported is the result of that member's turn, or nil.
 func (v *View) watchesOwnBinary(reported *runstate.LastWord) bool {
-	if v.failure(v.Self) != nil {
+	if v.ToleratedFailure(v.Self) != nil {
 		return false // the run has recorded a failure already
 	}
 
@@ -175,7 +175,7 @@ func (v *View) lateFailure() *runstate.Failure {
 		if failure == nil {
 			continue
 		}
-		recorded := v.Run.Turn(id) != nil || v.failure(id) != nil
+		recorded := v.Run.Turn(id) != nil || v.ToleratedFailure(id) != nil
 		if !recorded {
 			return failure
 		}
@@ -218,5 +218,5 @@ func (v *View) recreatedTurn(member string) tracking.Turn {
 
 // toleratesLateFailure reports whether MaxFailures covers one more member that has lost its binary after acceptance.
 func (v *View) toleratesLateFailure() bool {
-	return v.Fleet && v.wave().Number > 1 && v.belowMaxFailures()
+	return v.Fleet && v.CurrentWave().Number > 1 && v.belowMaxFailures()
 }

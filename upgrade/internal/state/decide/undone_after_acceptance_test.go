@@ -69,7 +69,7 @@ func TestLateFailureAndMaxFailures(t *testing.T) {
 		if diff := cmp.Diff(c.want, outcomeOf(v)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
-		if tolerated := v.failure("m2") != nil; tolerated != c.wantTolerated {
+		if tolerated := v.ToleratedFailure("m2") != nil; tolerated != c.wantTolerated {
 			t.Errorf("%s: failure tolerated = %t, want %t", name, tolerated, c.wantTolerated)
 		}
 	}

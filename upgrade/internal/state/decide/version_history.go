@@ -42,7 +42,7 @@ func (v *View) TargetFromHistory() string {
 	}
 
 	// After a finished run, a fleet counts as running its target version, even if some members run others.
-	if target := v.Run.Fleet.Target.Version; target != "" && finished(&v.Run) {
+	if target := v.Run.Fleet.Target.Version; target != "" && Succeeded(&v.Run) {
 		return v.commonVersionBefore(target)
 	}
 
@@ -108,7 +108,7 @@ func (v *View) missedUpgrade(id, version string) bool {
 	if own == nil || own.Began.IsZero() {
 		return false
 	}
-	if v.isRejected(v.runningVersion(id)) {
+	if v.IsRejected(v.RunningVersion(id)) {
 		return false // it has missed a rollback instead
 	}
 
@@ -162,7 +162,7 @@ func (v *View) historyWith(version string) []string {
 func (v *View) commonVersionBefore(current string) string {
 	candidates, holders := v.rollbackCandidates()
 
-	history := slices.DeleteFunc(slices.Clone(v.Run.Ran), v.isRejected)
+	history := slices.DeleteFunc(slices.Clone(v.Run.Ran), v.IsRejected)
 	if ranOnAll := Before(history, current); slices.Contains(candidates, ranOnAll) {
 		return ranOnAll
 	}
@@ -181,7 +181,7 @@ func (v *View) commonVersionBefore(current string) string {
 // that are rejected or were never adopted. holders counts the members that have each version.
 func (v *View) rollbackCandidates() (candidates []string, holders map[string]int) {
 	holders = map[string]int{}
-	for _, id := range v.healthyIDs() {
+	for _, id := range v.HealthyIDs() {
 		for _, version := range v.versionsOn(id) {
 			if holders[version] == 0 {
 				candidates = append(candidates, version)
@@ -191,7 +191,7 @@ func (v *View) rollbackCandidates() (candidates []string, holders map[string]int
 	}
 
 	candidates = slices.DeleteFunc(candidates, func(version string) bool {
-		return v.neverAdoptedByFleet(version) || v.isRejected(version)
+		return v.neverAdoptedByFleet(version) || v.IsRejected(version)
 	})
 	return candidates, holders
 }
@@ -213,8 +213,8 @@ func (v *View) neverAdoptedByFleet(version string) bool {
 // participantIDs returns the IDs of the members that take part in the run.
 func (v *View) participantIDs() []string { return memberIDs(v.Participants()) }
 
-// healthyIDs returns the ID of the local member, followed by those of the other healthy participants.
-func (v *View) healthyIDs() []string {
+// HealthyIDs returns the ID of the local member, followed by those of the other healthy participants.
+func (v *View) HealthyIDs() []string {
 	ids := []string{v.Self}
 	for _, member := range v.Participants() {
 		id := string(member.ID)
@@ -228,7 +228,7 @@ func (v *View) healthyIDs() []string {
 // reportingIDs returns the IDs of the local member and of the healthy participants that have reported their version.
 func (v *View) reportingIDs() []string {
 	unreported := func(id string) bool { return id != v.Self && v.Reports[id].Version == "" }
-	return slices.DeleteFunc(v.healthyIDs(), unreported)
+	return slices.DeleteFunc(v.HealthyIDs(), unreported)
 }
 
 // AnyOffTarget reports whether a healthy member runs a version other than the one that the current run installs.

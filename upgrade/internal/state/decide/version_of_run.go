@@ -27,12 +27,12 @@ func Title(a runstate.Archive) string { return strings.TrimSpace(a.Product + " "
 
 // AnyRuns reports whether a member is known to run that version.
 func (v *View) AnyRuns(version string) bool {
-	return version != "" && v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
+	return version != "" && v.anyMember(func(id string) bool { return v.RunningVersion(id) == version })
 }
 
 // TargetVersion returns the version that this run installs on member.
 func (v *View) TargetVersion(member string) string {
-	if c := v.checkResult(member); c != nil && c.Version != "" {
+	if c := v.CheckResult(member); c != nil && c.Version != "" {
 		return c.Version
 	}
 	return v.RunVersion()

@@ -61,7 +61,7 @@ type View struct {
 }
 
 // Leads reports whether the local member is the leader, and therefore the coordinator.
-func (v *View) Leads() bool { return v.isLeader(v.Self) }
+func (v *View) Leads() bool { return v.IsLeader(v.Self) }
 
 // Standalone reports whether the cluster has exactly one member.
 func (v *View) Standalone() bool { return len(v.Members) == 1 }
@@ -108,8 +108,8 @@ func (v *View) TurnResult(member string) *runstate.LastWord {
 	return result
 }
 
-// checkResult returns the result of the prerequisite checks of member for this run, or nil if it has reported none.
-func (v *View) checkResult(member string) *runstate.Checked {
+// CheckResult returns the result of the prerequisite checks of member for this run, or nil if it has reported none.
+func (v *View) CheckResult(member string) *runstate.Checked {
 	check := v.Reports[member].Checked
 	if check == nil || check.Run != v.Run.ID {
 		return nil
@@ -141,7 +141,7 @@ func (v *View) describeVersion(id string) string {
 
 	// A report from before this run may be out of date. If members fetch the release by wave, that goes unremarked:
 	// they have nothing to report about the run until their wave is near.
-	reportedInRun := report.HoldsFor == v.Run.ID || v.TurnResult(id) != nil || v.checkResult(id) != nil
+	reportedInRun := report.HoldsFor == v.Run.ID || v.TurnResult(id) != nil || v.CheckResult(id) != nil
 	if !reportedInRun && !v.FetchesByWave() {
 		return report.Version + " (last known)"
 	}

@@ -50,8 +50,8 @@ func (v *View) obeysBusy() bool {
 	return !slices.Contains(v.Run.Overrides, api.CheckBusy)
 }
 
-// busyWait returns the wait reason for a member that has reported itself busy, or nil if it has not.
-func (v *View) busyWait(id string) *tracking.Waiting {
+// BusyWaitOf returns the wait reason for a member that has reported itself busy, or nil if it has not.
+func (v *View) BusyWaitOf(id string) *tracking.Waiting {
 	busy := v.Reports[id].Busy
 	if busy.Reason == "" {
 		return nil
@@ -96,7 +96,7 @@ func (v *View) withoutBusy(due []string) (free []string, firstWait *tracking.Wai
 	}
 
 	for _, id := range due {
-		wait := v.busyWait(id)
+		wait := v.BusyWaitOf(id)
 		if wait == nil || v.busyWaitIsOverdue(id) {
 			free = append(free, id)
 		} else if firstWait == nil {
@@ -137,7 +137,7 @@ func (v *View) busyMemberYields() bool {
 func (v *View) awaitOwnObstacle() Step {
 	local := &v.Local.Restart
 	others := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), func(id string) bool { return id == v.Self })
-	canGoFirst := func(id string) bool { return !v.isLeader(id) && v.Healthy(id) }
+	canGoFirst := func(id string) bool { return !v.IsLeader(id) && v.Healthy(id) }
 	if !v.busyMemberYields() || local.Fragile || !slices.ContainsFunc(others, canGoFirst) {
 		return v.reportWait(local.Obstacle)
 	}

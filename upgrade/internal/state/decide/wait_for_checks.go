@@ -33,7 +33,7 @@ func (v *View) failNotReady(id, reason, why string, done int) Step {
 
 // AwaitsCheck reports whether member has yet to report its prerequisite checks for this run.
 func (v *View) AwaitsCheck(member string) bool {
-	return v.checkResult(member) == nil && !v.Finished(member)
+	return v.CheckResult(member) == nil && !v.Finished(member)
 }
 
 // waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.

@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// waitOf returns the recorded wait reason that concerns member, or nil if there is none.
-func (v *View) waitOf(member string) *tracking.Waiting {
+// WaitOf returns the recorded wait reason that concerns member, or nil if there is none.
+func (v *View) WaitOf(member string) *tracking.Waiting {
 	if w := v.Run.Waiting; w != nil && w.Member == member {
 		return w
 	}
@@ -53,7 +53,7 @@ func (v *View) recordWait(wait *tracking.Waiting) Step {
 // recordOwnWaitOnce is like recordWait for the local member's turn, but ignores a new message for the same reason. The
 // text of a hook may change with every call.
 func (v *View) recordOwnWaitOnce(wait *tracking.Waiting) Step {
-	if sameWait(v.waitOf(v.Self), wait) {
+	if sameWait(v.WaitOf(v.Self), wait) {
 		return Step{Wait: time.Second}
 	}
 	return v.recordWait(wait)
@@ -79,7 +79,7 @@ func (v *View) waitReplacedBy(wait *tracking.Waiting) *tracking.Waiting {
 	// Each of several turns has its own reason. A turn that is now the only one may still hold it, until the run has
 	// a reason again.
 	if len(v.Run.Turns) > 1 || v.Run.Waiting == nil {
-		return v.waitOf(wait.Member)
+		return v.WaitOf(wait.Member)
 	}
 	return v.Run.Waiting
 }
@@ -107,8 +107,16 @@ func continuesWait(recorded, wait *tracking.Waiting) bool {
 // each time, so that leaders and commands of every version measure the restart from the end of Stop.
 const StopRenewal = 5 * time.Second
 
-// stopping reports whether the member of t has recently recorded that its Stop hook is still running. The member is
+// Stopping reports whether the member of t has recently recorded that its Stop hook is still running. The member is
 // then shutting down slowly, and does not count as unreachable.
-func (v *View) stopping(t tracking.Turn) bool {
+func (v *View) Stopping(t tracking.Turn) bool {
 	return t.Waiting != nil && t.Waiting.Reason == reasons.Stopping && v.Local.InStateFor[t.Member] < 3*StopRenewal
+}
+
+// RunWait returns what the run is waiting for according to the record, or nil if it is not waiting.
+func (v *View) RunWait() *tracking.Waiting {
+	if wait := v.halted(); wait != nil {
+		return wait
+	}
+	return v.Run.WaitsFor()
 }

@@ -24,8 +24,8 @@ func (v *View) rollout() tracking.Rollout { return v.Run.Rules.Rollout }
 // InWaves reports whether the run may have several turns in flight.
 func (v *View) InWaves() bool { return v.rollout().Waves != "" }
 
-// wave returns the run's wave progress. It names the run even before the first wave, so that it can be stored.
-func (v *View) wave() runstate.Wave {
+// CurrentWave returns the run's wave progress. It names the run even before the first wave, so that it can be stored.
+func (v *View) CurrentWave() runstate.Wave {
 	wave := v.Run.Wave
 	wave.Of = v.Run.ID
 	return wave
@@ -34,13 +34,13 @@ func (v *View) wave() runstate.Wave {
 // endInWave counts one more accepted or failed turn in the current wave of r, if the run has waves. A wave is a batch
 // of members, and the next one begins when the count reaches its size.
 func (v *View) endInWave(r *runstate.Run) {
-	if v.wave().Number > 0 {
+	if v.CurrentWave().Number > 0 {
 		r.Wave.Ended++
 	}
 }
 
-// holdsQuorum reports whether member id is a voter in a cluster that needs a quorum.
-func (v *View) holdsQuorum(id string) bool {
+// HoldsQuorum reports whether member id is a voter in a cluster that needs a quorum.
+func (v *View) HoldsQuorum(id string) bool {
 	m, _ := v.MemberOf(id)
 	return v.neededForQuorum(m)
 }
@@ -51,8 +51,8 @@ func (v *View) neededForQuorum(m cluster.Member) bool {
 	return !v.Fleet && m.Voter && m.MinAvailable == 0
 }
 
-// needsExclusiveTurn reports whether no other turn may be active during that of member id. See isExclusive.
-func (v *View) needsExclusiveTurn(id string) bool {
+// NeedsExclusiveTurn reports whether no other turn may be active during that of member id. See isExclusive.
+func (v *View) NeedsExclusiveTurn(id string) bool {
 	m, _ := v.MemberOf(id)
 	return v.isExclusive(m)
 }
@@ -71,7 +71,7 @@ func (v *View) waveCapacity() int {
 
 	unfinished := 0
 	for _, turn := range turns {
-		if turn.State == tracking.TurnFailed || v.needsExclusiveTurn(turn.Member) {
+		if turn.State == tracking.TurnFailed || v.NeedsExclusiveTurn(turn.Member) {
 			return 0
 		}
 		if turn.State != tracking.Accepted {
@@ -79,7 +79,7 @@ func (v *View) waveCapacity() int {
 		}
 	}
 
-	wave := v.wave()
+	wave := v.CurrentWave()
 	placesLeft := wave.Size - wave.Ended - unfinished
 	return min(placesLeft, rollout.MaxInFlight-len(turns))
 }
@@ -104,7 +104,7 @@ func (v *View) grantAmong(due []string, laterCount, doneCount, total int) Step {
 
 	// No turn may go beyond the number of members after which the operator wants a pause.
 	if pauseAfter := v.Run.Rules.PauseAfter; pauseAfter > 0 {
-		batch.maxTurns = pauseAfter - v.countUpgraded(v.Participants())
+		batch.maxTurns = pauseAfter - v.CountUpgraded(v.Participants())
 		if batch.maxTurns <= 0 {
 			return v.pauseAfter(pauseAfter)
 		}
@@ -166,7 +166,7 @@ func (v View) grantToAdmitted(candidates []string, batch grantBatch) (step Step,
 		} else {
 			v.beginWave(&run, id, batch) // does nothing while the current wave lasts
 		}
-		wentEarlier := batch.done + len(v.Run.Turns) + len(v.wave().Failed)
+		wentEarlier := batch.done + len(v.Run.Turns) + len(v.CurrentWave().Failed)
 		v.grantTo(&run, id, wentEarlier, batch.all)
 		v.Run = run
 		lastGranted = i
@@ -204,7 +204,7 @@ func (v *View) beginGrantBatch(run *runstate.Run, first string, batch grantBatch
 
 // mayJoinActiveTurns reports whether the current wave lets member id have its turn beside the active ones.
 func (v *View) mayJoinActiveTurns(id string) bool {
-	return v.waveCapacity() > 0 && !v.needsExclusiveTurn(id)
+	return v.waveCapacity() > 0 && !v.NeedsExclusiveTurn(id)
 }
 
 // isDownInFleet reports whether id is a member of a fleet that already counts as down.
@@ -215,7 +215,7 @@ func (v *View) isDownInFleet(id string) bool {
 // noteSharedVersion adds the version that all participants run, if there is one, to the history of run, before a grant
 // changes that. A fleet does so only at the first grant of an upgrade: later, new machines may run any version.
 func (v *View) noteSharedVersion(run *runstate.Run) {
-	firstGrant := noTurnGranted(run) && run.RetryOf == ""
+	firstGrant := NoTurnGranted(run) && run.RetryOf == ""
 	if v.Fleet && !firstGrant {
 		return
 	}
@@ -230,9 +230,9 @@ func (v *View) beginWave(run *runstate.Run, first string, batch grantBatch) {
 
 	// The current wave goes on while it has places left. Only the leader does not join a wave in which others have had
 	// their turns.
-	wave := v.wave()
-	isLeader := v.isLeader(first)
-	leaderNeedsOwnWave := isLeader && wave.Ended > 0
+	wave := v.CurrentWave()
+	IsLeader := v.IsLeader(first)
+	leaderNeedsOwnWave := IsLeader && wave.Ended > 0
 	if wave.Ended < wave.Size && !leaderNeedsOwnWave {
 		return
 	}
@@ -240,22 +240,22 @@ func (v *View) beginWave(run *runstate.Run, first string, batch grantBatch) {
 	wave.Number++
 	wave.Ended = 0
 	wave.Size = rollout.Size(v.rollout(), wave.Number, batch.all)
-	if isLeader {
+	if IsLeader {
 		wave.Size = 1
 	}
 	run.Wave = wave
 
 	if v.InWaves() { // only a run with concurrent turns shows its waves in the transcript
-		v.logWaveStart(run, isLeader, batch)
+		v.logWaveStart(run, IsLeader, batch)
 	}
 }
 
-// logWaveStart adds the transcript line for run.Wave, which has just begun. isLeader is true for the leader's own wave.
-func (v *View) logWaveStart(run *runstate.Run, isLeader bool, batch grantBatch) {
+// logWaveStart adds the transcript line for run.Wave, which has just begun. IsLeader is true for the leader's own wave.
+func (v *View) logWaveStart(run *runstate.Run, IsLeader bool, batch grantBatch) {
 	wave := run.Wave
 	members := humanize.Count(min(wave.Size, batch.remaining), "member", "members")
 	switch {
-	case isLeader && !v.Standalone():
+	case IsLeader && !v.Standalone():
 		members = "the leader"
 	case wave.Number == 1:
 		members += ", the canary"
@@ -266,7 +266,7 @@ func (v *View) logWaveStart(run *runstate.Run, isLeader bool, batch grantBatch) 
 // grantTo adds a turn for member to run. wentEarlier of the run's total members have had their turns before it.
 func (v *View) grantTo(run *runstate.Run, member string, wentEarlier, total int) {
 	if v.Fleet {
-		v.noteGrant(&run.Fleet, v.runningVersion(member))
+		v.noteGrant(&run.Fleet, v.RunningVersion(member))
 	}
 
 	if len(run.Turns) == 0 { // once for each wave
@@ -286,7 +286,7 @@ func (v *View) grantTo(run *runstate.Run, member string, wentEarlier, total int)
 		Began:   v.Now,
 		Budget:  v.Plan.Rules.MemberTimeout,
 		From:    v.Reports[member].Version,
-		Digest:  v.checkResult(member).Target,
+		Digest:  v.CheckResult(member).Target,
 		Canary:  canary,
 	})
 
@@ -318,5 +318,6 @@ func (v View) announce(r *runstate.Run, waiting []string) {
 // ComesNext reports whether the run lists the local member among those that will soon get a turn. Such a member polls
 // for its grant, rather than waiting for its next heartbeat.
 func (v *View) ComesNext() bool {
-	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go && slices.Contains(v.wave().Next, v.Self)
+	advances := v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
+	return advances && slices.Contains(v.CurrentWave().Next, v.Self)
 }

@@ -44,7 +44,7 @@ func (v *View) isFinished(report runstate.Report) bool {
 func (v *View) othersDone(member string) bool {
 	for _, other := range v.Participants() {
 		id := string(other.ID)
-		if id != member && !v.Finished(id) && v.failure(id) == nil {
+		if id != member && !v.Finished(id) && v.ToleratedFailure(id) == nil {
 			return false
 		}
 	}
@@ -59,13 +59,13 @@ func (v *View) grant() Step {
 	}
 
 	participants := v.Participants()
-	inTurnOrFailed := v.inTurnOrFailed()
+	InTurnOrFailed := v.InTurnOrFailed()
 	var due, dueLeader []string
 	done := 0
 
 	for member := range nonVotersFirst(participants) {
 		id := string(member.ID)
-		if inTurnOrFailed[id] {
+		if InTurnOrFailed[id] {
 			continue
 		}
 
@@ -157,8 +157,8 @@ func (v *View) timeWaitedAtGate(gate string) time.Duration {
 	return 0
 }
 
-// noTurnGranted reports whether no member has had a turn in r.
-func noTurnGranted(r *runstate.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
+// NoTurnGranted reports whether no member has had a turn in r.
+func NoTurnGranted(r *runstate.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
 
 // byFitness sorts due, the members that await a turn, by the condition of their replicas. It keeps the order of those
 // with the same rank.
@@ -169,14 +169,14 @@ func (v *View) byFitness(due []string) []string {
 
 	const first, unchanged, last = -1, 0, 1
 	rank := func(id string) int {
-		standing := v.standing(id)
+		standing := v.Standing(id)
 		if standing.Stalled {
 			return first // in an upgrade, a stalled member keeps the others from getting their turns
 		}
 		if standing.LeaderFailure != "" && v.Run.ID == LeaderRollback(standing.Run) {
 			return first // this member's failure as the leader has caused the rollback in progress
 		}
-		if standing.Damaged != "" && v.holdsQuorum(id) {
+		if standing.Damaged != "" && v.HoldsQuorum(id) {
 			return last // a damaged voter cannot be compared with the other replicas
 		}
 		return unchanged

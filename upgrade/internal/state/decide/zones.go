@@ -68,9 +68,9 @@ func (v *View) otherZone(gate, member string) *tracking.Waiting {
 		mayRestart = append(mayRestart, turn.Member)
 	}
 
-	ownZone := v.zoneOf(member)
+	ownZone := v.ZoneOf(member)
 	for _, id := range mayRestart {
-		if id == member || v.zoneOf(id) == ownZone {
+		if id == member || v.ZoneOf(id) == ownZone {
 			continue
 		}
 		return &tracking.Waiting{
@@ -85,8 +85,8 @@ func (v *View) otherZone(gate, member string) *tracking.Waiting {
 	return nil
 }
 
-// zoneOf returns the zone of a member, or "" if it has none.
-func (v *View) zoneOf(id string) string {
+// ZoneOf returns the zone of a member, or "" if it has none.
+func (v *View) ZoneOf(id string) string {
 	if id == v.Self && v.Local.Zone != "" { // the local report may not be written yet
 		return v.Local.Zone
 	}

@@ -1,4 +1,4 @@
-package decide
+package planning
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/limits"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // A LeaderPlan holds the facts, other than the membership, that determine which trials the last voter waits for.
@@ -24,17 +25,17 @@ type LeaderPlan struct {
 
 // Describe returns the sentences for an upgrade plan that state how the new version is tested before the last voter is
 // upgraded, and what is not tested.
-func (p LeaderPlan) Describe(v *View) []string {
+func (p LeaderPlan) Describe(v *decide.View) []string {
 	whyNoTrials := p.whyNoWait() // set if neither the leader's trial nor the snapshot trial takes place
 
 	// The trial as the leader.
 	var sentences []string
 	switch {
 	case whyNoTrials != "":
-		sentences = append(sentences, noLeaderTrial(p.To, whyNoTrials))
+		sentences = append(sentences, decide.NoLeaderTrial(p.To, whyNoTrials))
 	case slices.Contains(p.Skip, api.CheckLeaderTrial):
-		sentences = append(sentences, noLeaderTrial(p.To, "that trial is skipped"))
-	case v.leader() == "":
+		sentences = append(sentences, decide.NoLeaderTrial(p.To, "that trial is skipped"))
+	case v.Leader() == "":
 		sentences = append(sentences,
 			"no leader is known, so it is not known whether "+p.To+" has a trial as the leader")
 	default:
@@ -62,7 +63,7 @@ func (p LeaderPlan) Describe(v *View) []string {
 
 // allowsSnapshotTrial reports whether the snapshot trial's own conditions hold. It needs a third voter, beside the
 // leader and the last one. The operator may also skip it.
-func (p LeaderPlan) allowsSnapshotTrial(v *View) bool {
+func (p LeaderPlan) allowsSnapshotTrial(v *decide.View) bool {
 	voters, _ := v.Voters()
 	return voters >= 3 && !slices.Contains(p.Skip, api.CheckSnapshotTrial)
 }

@@ -1,4 +1,4 @@
-package decide
+package statusof
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 )
 
@@ -22,7 +23,7 @@ func RolledBackLate(r *runstate.Run, reports []peerapi.Report) string {
 	}
 
 	// ByMemory only repeats a rollback that a fleet's database has lost, which may have been an operator's.
-	automatic := r.Kind == tracking.KindRollback && IsAutomatic(r.By) && r.By != ByMemory
+	automatic := r.Kind == tracking.KindRollback && decide.IsAutomatic(r.By) && r.By != decide.ByMemory
 	if automatic && r.Status == tracking.Finished && r.Committed.IsZero() {
 		return r.From
 	}

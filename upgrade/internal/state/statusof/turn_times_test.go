@@ -1,4 +1,4 @@
-package decide
+package statusof
 
 import (
 	"testing"
@@ -7,7 +7,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -48,7 +47,7 @@ func TestTurnFromTheTranscript(t *testing.T) {
 			v.Run.Log = append(v.Run.Log, own, ofAnother)
 		}
 
-		if diff := cmp.Diff(c.want, v.StatusMember(v.Members[1]).Turn); diff != "" {
+		if diff := cmp.Diff(c.want, Member(&v, v.Members[1]).Turn); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
@@ -60,32 +59,15 @@ func TestTimesOfManyTurns(t *testing.T) {
 		// The turn of m2 has ended, and that of m3 is in flight.
 		v := three()
 		v.Members = append(v.Members, make([]cluster.Member, members-len(v.Members))...)
-		v.done("m2")
+		completeTurn(&v, "m2")
 		v.Reports["m2"].Last.Began = v.Run.Started
 		v.Run.Turns = []tracking.Turn{{Member: "m3", State: tracking.Claimed, Began: v.Now}}
 
-		if got := v.statusTurn("m2") != nil; got != wantEndedTimes {
+		if got := statusTurn(&v, "m2") != nil; got != wantEndedTimes {
 			t.Errorf("%d members: the ended turn has times = %t, want %t", members, got, wantEndedTimes)
 		}
-		if v.statusTurn("m3") == nil {
+		if statusTurn(&v, "m3") == nil {
 			t.Errorf("%d members: the turn in flight has no times, want them", members)
 		}
-	}
-}
-
-// A good release may be in doubt for a moment. The limit of that wait must not become the estimate.
-func TestNoEstimateWhileEvidenceIsAwaited(t *testing.T) {
-	v := three()
-	v.Run.Status = tracking.Working
-	v.Run.Turns = []tracking.Turn{{Member: "m2", State: tracking.Rejoining, Began: v.Now}}
-	rejoin := &runstate.Rejoin{Run: v.Run.ID, AnalyzedUntil: v.Now.Add(10 * time.Minute)}
-	v.Reports["m2"] = runstate.Report{Rejoin: rejoin}
-	if left := v.TimeLeft(nil); left < 10*time.Minute {
-		t.Errorf("a trial of a fixed length has 10m left, and the run %v", left)
-	}
-
-	rejoin.Awaits = "is waiting for more evidence"
-	if left := v.TimeLeft(nil); left != 0 {
-		t.Errorf("%v left, want no estimate", left)
 	}
 }

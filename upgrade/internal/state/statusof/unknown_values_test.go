@@ -1,27 +1,28 @@
-package decide
+package statusof
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // A state that only a newer library version knows is reported, and left unchanged.
 func TestUnknown(t *testing.T) {
-	for want, edit := range map[string]func(*View){
-		`status "resting"`:         func(v *View) { v.Run.Status = "resting" },
-		`wish "hurry"`:             func(v *View) { v.Run.Wish = "hurry" },
-		`state of m2 "rehearsing"`: func(v *View) { v.turnOf2("rehearsing", nil) },
+	for want, edit := range map[string]func(*decide.View){
+		`status "resting"`:         func(v *decide.View) { v.Run.Status = "resting" },
+		`wish "hurry"`:             func(v *decide.View) { v.Run.Wish = "hurry" },
+		`state of m2 "rehearsing"`: func(v *decide.View) { turnOfM2(v, "rehearsing") },
 	} {
 		v := three()
 		edit(&v)
 
-		wait := v.Unknown()
+		wait := Unknown(&v)
 		if wait == nil || !strings.Contains(wait.Message, want) || !strings.Contains(wait.Message, "m1 runs 1") {
 			t.Errorf("wait %+v, want one that names the %s and the version of m1", wait, want)
 		}
-		if step := v.Coordinate(); step.Do != ActNothing {
+		if step := v.Coordinate(); step.Do != decide.ActNothing {
 			t.Errorf("with the %s: step %+v, want none", want, step)
 		}
 	}
@@ -29,9 +30,9 @@ func TestUnknown(t *testing.T) {
 
 func TestKnownStateIsNotReported(t *testing.T) {
 	v := three()
-	v.turnOf2(tracking.Claimed, nil)
+	turnOfM2(&v, tracking.Claimed)
 
-	if wait := v.Unknown(); wait != nil {
+	if wait := Unknown(&v); wait != nil {
 		t.Errorf("wait %+v, want none", wait)
 	}
 }

@@ -1,4 +1,4 @@
-package decide
+package statusof
 
 import (
 	"strings"
@@ -11,24 +11,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// from returns v as member id sees it.
-func (v View) from(id string) View {
-	v.Self = id
-	v.Boot = strings.Replace(id, "m", "b", 1)
-
-	report := v.Reports[id]
-	v.Local.Digest = report.Program
-	v.Local.Version = report.Version
-	v.Local.Addr = report.Addr
-	return v
-}
-
-func (v View) statusMembers() []api.StatusMember {
+func allMembers(v decide.View) []api.StatusMember {
 	var all []api.StatusMember
 	for _, m := range v.Members {
-		all = append(all, v.StatusMember(m))
+		all = append(all, Member(&v, m))
 	}
 	return all
 }
@@ -37,8 +26,8 @@ func (v View) statusMembers() []api.StatusMember {
 func TestStatusFromAnyMember(t *testing.T) {
 	// m2 is upgraded, and has gone down. m3 has been in its turn for a minute, and waits for m2.
 	v := three()
-	v.done("m2")
-	v.report("m2", func(r *runstate.Report) {
+	completeTurn(&v, "m2")
+	editReport(&v, "m2", func(r *runstate.Report) {
 		r.Version = "2"
 		r.Previous = "1"
 	})
@@ -57,13 +46,13 @@ func TestStatusFromAnyMember(t *testing.T) {
 		Since:   downSince,
 	}
 	for _, id := range []string{"m1", "m2", "m3"} { // all are built with this library version
-		v.report(id, func(r *runstate.Report) {
+		editReport(&v, id, func(r *runstate.Report) {
 			r.Features = []string{features.Label}
 			r.FeaturesOf = r.Boot
 		})
 	}
 
-	fromLeader := v.from("m1").statusMembers()
+	fromLeader := allMembers(seenBy(v, "m1"))
 
 	// The leader's status is right.
 	type summary struct {
@@ -97,7 +86,7 @@ func TestStatusFromAnyMember(t *testing.T) {
 
 	// The followers agree with it.
 	for _, id := range []string{"m2", "m3"} {
-		if diff := cmp.Diff(fromLeader, v.from(id).statusMembers()); diff != "" {
+		if diff := cmp.Diff(fromLeader, allMembers(seenBy(v, id))); diff != "" {
 			t.Errorf("status (-leader +%s):\n%s", id, diff)
 		}
 	}
@@ -112,27 +101,27 @@ func deref(s *string) string {
 
 func TestStatusOfPending(t *testing.T) {
 	for name, c := range map[string]struct {
-		edit func(*View)
+		edit func(*decide.View)
 		want string // state and reason of m1, m2, m3
 	}{
 		"staged": {
-			edit: func(v *View) { v.Run.Status = tracking.Staged },
+			edit: func(v *decide.View) { v.Run.Status = tracking.Staged },
 			want: "pending LeaderGoesLast, pending, pending",
 		},
 		"one in flight": {
-			edit: func(v *View) { v.turnOf2(tracking.Claimed, nil) },
+			edit: func(v *decide.View) { turnOfM2(v, tracking.Claimed) },
 			want: "pending LeaderGoesLast, claimed, pending OtherInFlight",
 		},
 		"paused": {
-			edit: func(v *View) { v.Run.Wish = tracking.Pause },
+			edit: func(v *decide.View) { v.Run.Wish = tracking.Pause },
 			want: "pending LeaderGoesLast, pending Paused, pending Paused",
 		},
 		"cancelling": {
-			edit: func(v *View) { v.Run.Wish = tracking.Cancel },
+			edit: func(v *decide.View) { v.Run.Wish = tracking.Cancel },
 			want: "pending CancelPending, pending CancelPending, pending CancelPending",
 		},
 		"admission gate": {
-			edit: func(v *View) {
+			edit: func(v *decide.View) {
 				v.Run.Waiting = &tracking.Waiting{
 					Gate:    "A",
 					Reason:  "MemberUnhealthy",
@@ -143,18 +132,18 @@ func TestStatusOfPending(t *testing.T) {
 			want: "pending LeaderGoesLast, pending MemberUnhealthy, pending",
 		},
 		"ran it already": {
-			edit: func(v *View) {
-				v.report("m3", func(r *runstate.Report) { r.Program = "new" })
+			edit: func(v *decide.View) {
+				editReport(v, "m3", func(r *runstate.Report) { r.Program = "new" })
 			},
 			want: "pending LeaderGoesLast, pending, skipped",
 		},
 		"forgotten": {
-			edit: func(v *View) { v.Run.Forgotten = []string{"m3"} },
+			edit: func(v *decide.View) { v.Run.Forgotten = []string{"m3"} },
 			want: "pending LeaderGoesLast, pending, skipped Forgotten",
 		},
 		"failed": {
-			edit: func(v *View) {
-				v.done("m2")
+			edit: func(v *decide.View) {
+				completeTurn(v, "m2")
 				v.Run.Status = tracking.Failed
 				v.Run.FailedMember = "m3"
 				v.Run.Reason = "BootFailed"
@@ -162,7 +151,7 @@ func TestStatusOfPending(t *testing.T) {
 			want: "pending, done, failed BootFailed",
 		},
 		"gone": {
-			edit: func(v *View) { v.Run = runstate.Run{} },
+			edit: func(v *decide.View) { v.Run = runstate.Run{} },
 			want: "pending, pending, pending",
 		},
 	} {
@@ -171,7 +160,7 @@ func TestStatusOfPending(t *testing.T) {
 			c.edit(&v)
 
 			var states []string
-			for _, member := range v.statusMembers() {
+			for _, member := range allMembers(v) {
 				states = append(states, strings.TrimSpace(member.State+" "+deref(member.Reason)))
 			}
 
@@ -251,7 +240,7 @@ func TestPhaseAndActions(t *testing.T) {
 			wantActions: "unstage",
 		},
 	} {
-		if got := PhaseOf(&c.run); got != c.wantPhase {
+		if got := Phase(&c.run); got != c.wantPhase {
 			t.Errorf("%s, wish %q: phase %q, want %q", c.run.Status, c.run.Wish, got, c.wantPhase)
 		}
 		if got := strings.Join(Actions(&c.run, canCommit, canRollBack), " "); got != c.wantActions {
@@ -283,12 +272,12 @@ func TestPausedOnlyWhileWorking(t *testing.T) {
 	pausedAt := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	run := runstate.Run{Status: tracking.Working, Wish: tracking.Pause, PausedBy: "jane", PausedAt: pausedAt}
 
-	if got := Paused(&run); got == nil || got.By != "jane" || !got.Since.Equal(pausedAt) {
+	if got := Pause(&run); got == nil || got.By != "jane" || !got.Since.Equal(pausedAt) {
 		t.Errorf("working run: pause %+v, want one by jane since %v", got, pausedAt)
 	}
 
 	run.Status = tracking.Failed
-	if got := Paused(&run); got != nil {
+	if got := Pause(&run); got != nil {
 		t.Errorf("failed run: pause %+v, want none", got)
 	}
 }
@@ -331,11 +320,11 @@ func TestTurnDeadline(t *testing.T) {
 			wantLeft: 30 * time.Minute,
 		},
 	} {
-		v := three().from(c.seenBy)
+		v := seenBy(three(), c.seenBy)
 		v.Local.Spent = map[string]time.Duration{"m3": 20 * time.Second} // since the budget was written
 		turn := tracking.Turn{Member: "m3", Began: v.Now.Add(-c.beganAgo), Budget: c.budget}
 
-		if left := v.turnDeadline(turn).Sub(v.Now); left != c.wantLeft {
+		if left := turnDeadline(&v, turn).Sub(v.Now); left != c.wantLeft {
 			t.Errorf("%s: deadline in %v, want in %v", c.name, left, c.wantLeft)
 		}
 	}
@@ -384,14 +373,13 @@ func TestTurnDeadlineDuringTrial(t *testing.T) {
 			v := three()
 			began := v.Now
 			v.Now = began.Add(c.elapsed)
-			v.turnOf2(c.state, func(turn *tracking.Turn) {
-				turn.Since = began
-				turn.Began = began
-				turn.Asked = "n"
-				turn.From = "1"
-				turn.Confirm = c.trialLimit
-				turn.Budget = time.Hour - c.elapsed
-			})
+			turn := turnOfM2(&v, c.state)
+			turn.Since = began
+			turn.Began = began
+			turn.Asked = "n"
+			turn.From = "1"
+			turn.Confirm = c.trialLimit
+			turn.Budget = time.Hour - c.elapsed
 			v.Run.Waiting = &tracking.Waiting{
 				Reason: "NotBackYet",
 				Member: "m2",
@@ -402,13 +390,13 @@ func TestTurnDeadlineDuringTrial(t *testing.T) {
 
 			want := began.Add(c.want)
 			for _, id := range []string{"m1", "m3"} {
-				seen := v.from(id)
+				seen := seenBy(v, id)
 				m2, _ := seen.MemberOf("m2")
 
-				if got := seen.StatusMember(m2).Until; got == nil || !got.Equal(want) {
+				if got := Member(&seen, m2).Until; got == nil || !got.Equal(want) {
 					t.Errorf("seen by %s: m2 has until %v, want %v", id, got, want)
 				}
-				if got := seen.Waiting(); !got.Until.Equal(want) || got.Owner != c.wantOwner {
+				if got := Waiting(&seen); !got.Until.Equal(want) || got.Owner != c.wantOwner {
 					t.Errorf("seen by %s: waits until %v (%s), want %v (%s)",
 						id, got.Until, got.Owner, want, c.wantOwner)
 				}
@@ -419,5 +407,23 @@ func TestTurnDeadlineDuringTrial(t *testing.T) {
 				t.Errorf("owner of the wait on record %q, want still %q", got, ofTurn)
 			}
 		})
+	}
+}
+
+// The status of a run that has failed a member's checks names the check, if only one has failed.
+func TestRunNamesTheFailedCheck(t *testing.T) {
+	for check, want := range map[string]*string{
+		"failed-before": new("failed-before"),
+		"dir-space":     new("dir-space"),
+		"":              nil, // several have failed
+	} {
+		v := three()
+		v.Reports["m2"].Checked.Text = "so it is"
+		v.Reports["m2"].Checked.Check = check
+		v.Run = v.FailRun(v.Draft(), "m2", "PrerequisiteFailed", "what happened").Run
+
+		if diff := cmp.Diff(want, Run(&v).FailedCheck); diff != "" {
+			t.Errorf("check %q: failed check in the status (-want +got):\n%s", check, diff)
+		}
 	}
 }

@@ -1,4 +1,4 @@
-package decide
+package forecast
 
 import (
 	"fmt"
@@ -11,33 +11,34 @@ import (
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// StatusWaves returns the waves section of the status, or nil if the run has no rollout settings or has not begun.
-func (v *View) StatusWaves() *api.Waves {
-	if v.rollout() == (tracking.Rollout{}) {
+// Waves returns the waves section of the status, or nil if the run has no rollout settings or has not begun.
+func Waves(v *decide.View) *api.Waves {
+	if v.Run.Rules.Rollout == (tracking.Rollout{}) {
 		return nil
 	}
 	if v.Run.Started.IsZero() || v.Run.Status == tracking.None {
 		return nil
 	}
 
-	wave := v.wave()
+	wave := v.CurrentWave()
 	working := v.Run.Status == tracking.Working
 
-	waves := v.forecast(v.Run.Rules, wave, v.due())
-	waves.Failed = failedMembers(wave)
+	waves := predict(v, v.Run.Rules, wave, dueMembers(v))
+	waves.Failed = decide.FailedMembers(wave)
 	if !working {
 		waves.Left = 0
 	}
 	return waves
 }
 
-// due returns the members whose turn is still to come, or in flight.
-func (v *View) due() []string {
-	engaged := v.inTurnOrFailed()
-	return memberIDsWhere(v.Participants(), func(id string) bool {
+// dueMembers returns the members whose turn is still to come, or in flight.
+func dueMembers(v *decide.View) []string {
+	engaged := v.InTurnOrFailed()
+	return decide.MemberIDsWhere(v.Participants(), func(id string) bool {
 		if engaged[id] {
 			turn := v.Run.Turn(id)
 			return turn != nil && turn.State != tracking.Accepted && turn.State != tracking.TurnFailed
@@ -51,30 +52,30 @@ func (v *View) due() []string {
 	})
 }
 
-// PlanWaves predicts the waves in which a new run with rules would upgrade the members in due. It returns nil if rules
-// has no rollout settings.
-func (v *View) PlanWaves(rules tracking.Rules, due []string) *api.Waves {
+// PlannedWaves predicts the waves in which a new run with rules would upgrade the members in due. It returns nil if
+// rules has no rollout settings.
+func PlannedWaves(v *decide.View, rules tracking.Rules, due []string) *api.Waves {
 	if rules.Rollout == (tracking.Rollout{}) {
 		return nil
 	}
 
 	skipped := func(id string) bool { return v.Fleet && !v.CanTakePart(id) }
 	due = slices.DeleteFunc(slices.Clone(due), skipped)
-	return v.forecast(rules, runstate.Wave{}, due)
+	return predict(v, rules, runstate.Wave{}, due)
 }
 
-// forecast predicts the wave sizes, concurrency and remaining time of a run, for plans and the status. due lists the
+// predict predicts the wave sizes, concurrency and remaining time of a run, for plans and the status. due lists the
 // remaining members, including those with an active turn.
-func (v *View) forecast(rules tracking.Rules, current runstate.Wave, due []string) *api.Waves {
+func predict(v *decide.View, rules tracking.Rules, current runstate.Wave, due []string) *api.Waves {
 	settings := rules.Rollout
-	remaining := v.groupRemaining(due)
+	remaining := groupRemaining(v, due)
 	result := &api.Waves{Rollout: settings, Current: current.Number}
 
-	concurrency, limitedBy := v.maxConcurrent(rules)
+	concurrency, limitedBy := maxConcurrent(v, rules)
 
 	// List the sizes of the past waves, then of the coming ones, and last the leader's wave of one.
-	coming := v.predictWaves(settings, current, remaining, concurrency)
-	result.Sizes = append(v.pastWaveSizes(settings, current), coming.sizes...)
+	coming := predictWaves(v, settings, current, remaining, concurrency)
+	result.Sizes = append(pastWaveSizes(v, settings, current), coming.sizes...)
 	for range remaining.leaders {
 		result.Sizes = append(result.Sizes, 1)
 	}
@@ -97,7 +98,7 @@ func (v *View) forecast(rules tracking.Rules, current runstate.Wave, due []strin
 	if settings.ByZone && result.AtOnce > 1 {
 		rounds += remaining.zoneChanges()
 	}
-	result.Left = time.Duration(rounds) * v.turnTime(rules) // concurrent turns take as long as one
+	result.Left = time.Duration(rounds) * turnTime(v, rules) // concurrent turns take as long as one
 	return result
 }
 
@@ -122,28 +123,28 @@ func (r remainingMembers) nonVotersAmong(left int) int {
 }
 
 // groupRemaining counts the members in due.
-func (v *View) groupRemaining(due []string) remainingMembers {
+func groupRemaining(v *decide.View, due []string) remainingMembers {
 	remaining := remainingMembers{zones: map[string]int{}}
 	for _, id := range due {
 		switch {
-		case v.isLeader(id) && v.Run.Turn(id) == nil:
+		case v.IsLeader(id) && v.Run.Turn(id) == nil:
 			remaining.leaders++
-		case v.holdsQuorum(id):
+		case v.HoldsQuorum(id):
 			remaining.voters++
 		default:
 			remaining.others++
-			remaining.zones[v.zoneOf(id)]++
+			remaining.zones[v.ZoneOf(id)]++
 		}
 	}
 	return remaining
 }
 
 // pastWaveSizes estimates the sizes of the waves before current. The result is never nil.
-func (v *View) pastWaveSizes(settings tracking.Rollout, current runstate.Wave) []int {
+func pastWaveSizes(v *decide.View, settings tracking.Rollout, current runstate.Wave) []int {
 	participants := len(v.Participants())
 
 	// Distribute the members whose turns were in those waves.
-	left := v.countUpgraded(v.Members) + len(current.Failed) - current.Ended
+	left := v.CountUpgraded(v.Members) + len(current.Failed) - current.Ended
 	sizes := []int{}
 	for number := 1; number < current.Number; number++ {
 		planned := rollout.Size(settings, number, participants)
@@ -163,8 +164,8 @@ type wavePrediction struct {
 
 // predictWaves distributes the remaining members over the current wave and those that follow. At most concurrency turns
 // are active at a time.
-func (v *View) predictWaves(
-	settings tracking.Rollout, current runstate.Wave, remaining remainingMembers, concurrency int,
+func predictWaves(
+	v *decide.View, settings tracking.Rollout, current runstate.Wave, remaining remainingMembers, concurrency int,
 ) wavePrediction {
 	participants := len(v.Participants())
 	prediction := wavePrediction{largestGroup: 1}
@@ -193,14 +194,14 @@ func (v *View) predictWaves(
 
 // maxConcurrent returns how many concurrent turns the limits allow, given the members that are healthy now. why names
 // the tightest limit.
-func (v *View) maxConcurrent(rules tracking.Rules) (turns int, why string) {
+func maxConcurrent(v *decide.View, rules tracking.Rules) (turns int, why string) {
 	downWithoutTurn := func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }
-	down := len(memberIDsWhere(v.Members, downWithoutTurn))
+	down := len(decide.MemberIDsWhere(v.Members, downWithoutTurn))
 
 	// A minimum of available servers applies only where there is no quorum, and AllowOutage waives it.
-	mustStayUp := v.configuredMinAvailable()
+	mustStayUp := configuredMinAvailable(v)
 	byMinAvailable := math.MaxInt
-	if v.quorumless() && !rules.AllowOutage {
+	if v.Quorumless() && !rules.AllowOutage {
 		voters, _ := v.Voters()
 		byMinAvailable = voters - down - mustStayUp
 	}
@@ -222,53 +223,10 @@ func (v *View) maxConcurrent(rules tracking.Rules) (turns int, why string) {
 }
 
 // configuredMinAvailable returns how many servers must stay available. Outside fleets, the voters carry that setting.
-func (v *View) configuredMinAvailable() int {
+func configuredMinAvailable(v *decide.View) int {
 	firstVoter := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter })
 	if v.Fleet || firstVoter < 0 {
 		return v.MinAvailable
 	}
 	return v.Members[firstVoter].MinAvailable
-}
-
-// turnTime estimates the duration of a turn: the mean of this run's turns, or else of the members' last turns, and at
-// least MinHealthy.
-func (v *View) turnTime(rules tracking.Rules) time.Duration {
-	var thisRun, earlierRuns meanDuration
-	for _, member := range v.Members {
-		lastTurn := v.Reports[string(member.ID)].Last
-		if lastTurn == nil {
-			continue
-		}
-
-		if lastTurn.Run == v.Run.ID {
-			thisRun.add(lastTurn.Took)
-		} else {
-			earlierRuns.add(lastTurn.Took)
-		}
-	}
-
-	estimate := thisRun.value()
-	if estimate == 0 {
-		estimate = earlierRuns.value()
-	}
-	return max(estimate, rules.MinHealthy)
-}
-
-// A meanDuration accumulates durations for their mean.
-type meanDuration struct {
-	sum   time.Duration
-	count int
-}
-
-func (m *meanDuration) add(d time.Duration) {
-	m.sum += d
-	m.count++
-}
-
-// value returns the mean, or 0 if nothing was added.
-func (m *meanDuration) value() time.Duration {
-	if m.count == 0 {
-		return 0
-	}
-	return m.sum / time.Duration(m.count)
 }

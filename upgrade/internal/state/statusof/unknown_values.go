@@ -1,4 +1,4 @@
-package decide
+package statusof
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // A newer library version may write states that this one does not know. This member leaves them unchanged, and its
@@ -13,17 +14,17 @@ import (
 
 // Unknown returns a wait reason if the run has a status, desired state or turn state that this binary does not know,
 // and otherwise nil.
-func (v *View) Unknown() *tracking.Waiting {
+func Unknown(v *decide.View) *tracking.Waiting {
 	statuses := []tracking.Status{
 		tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed,
 	}
 	if !slices.Contains(statuses, v.Run.Status) {
-		return v.unknownValueWait("status", string(v.Run.Status))
+		return unknownValueWait(v, "status", string(v.Run.Status))
 	}
 
 	wishes := []tracking.Wish{tracking.Go, tracking.Pause, tracking.Cancel}
 	if !slices.Contains(wishes, v.Run.Wish) {
-		return v.unknownValueWait("wish", string(v.Run.Wish))
+		return unknownValueWait(v, "wish", string(v.Run.Wish))
 	}
 
 	states := []tracking.State{
@@ -32,7 +33,7 @@ func (v *View) Unknown() *tracking.Waiting {
 	}
 	for _, turn := range v.Run.Turns {
 		if !slices.Contains(states, turn.State) {
-			wait := v.unknownValueWait("state of "+turn.Member, string(turn.State))
+			wait := unknownValueWait(v, "state of "+turn.Member, string(turn.State))
 			wait.Member = turn.Member
 			wait.Since = turn.Since
 			return wait
@@ -42,7 +43,7 @@ func (v *View) Unknown() *tracking.Waiting {
 }
 
 // unknownValueWait returns the wait reason for a field of the run whose value this binary does not know.
-func (v *View) unknownValueWait(field, value string) *tracking.Waiting {
+func unknownValueWait(v *decide.View, field, value string) *tracking.Waiting {
 	return &tracking.Waiting{
 		Reason:  reasons.UnknownState,
 		Since:   v.Run.Started,

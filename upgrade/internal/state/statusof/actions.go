@@ -1,9 +1,10 @@
-package decide
+package statusof
 
 import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // Actions returns the commands that an operator can use in the state of r. keepsPrevious is true if a commit would
@@ -44,7 +45,7 @@ func Actions(r *runstate.Run, keepsPrevious, rollbackChanges bool) []string {
 		mayRollBack = rollbackChanges
 	case tracking.Finished:
 		// No commit is offered after a rollback that found nothing left to undo.
-		undidNothing := r.Kind == tracking.KindRollback && !r.Ended.IsZero() && noTurnGranted(r)
+		undidNothing := r.Kind == tracking.KindRollback && !r.Ended.IsZero() && decide.NoTurnGranted(r)
 		mayRollBack = rollbackChanges
 		mayCommit = keepsPrevious && !undidNothing
 	}
