@@ -74,8 +74,8 @@ func (c *call) beginInspection() *inspection {
 	}
 
 	i := &inspection{
-		mediaType: withoutParameters(firstValue(c.header, "Content-Type")),
-		encoding:  withoutParameters(firstValue(c.header, "Content-Encoding")),
+		mediaType: withoutParameters(FirstValue(c.header, "Content-Type")),
+		encoding:  withoutParameters(FirstValue(c.header, "Content-Encoding")),
 	}
 
 	// Decide how much of the body to capture: the start of an RPC's frames, JSON or gzip data, and otherwise nothing.

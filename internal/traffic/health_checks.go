@@ -71,7 +71,7 @@ func isHealthCheck(r *http.Request) bool {
 		return false
 	}
 
-	agent := firstValue(r.Header, "User-Agent")
+	agent := FirstValue(r.Header, "User-Agent")
 	if agent == "" {
 		return false
 	}

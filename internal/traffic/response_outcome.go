@@ -270,8 +270,8 @@ func (c *call) breaksContentLength() bool {
 	return c.declared >= 0 && c.written != c.declared
 }
 
-// firstValue is like h.Get, but faster, because key must be canonical.
-func firstValue(h http.Header, key string) string {
+// FirstValue is like h.Get, but faster, because key must be canonical. h may be nil.
+func FirstValue(h http.Header, key string) string {
 	if values := h[key]; len(values) > 0 {
 		return values[0]
 	}

@@ -74,7 +74,7 @@ func wrapperFor(w http.ResponseWriter) func(*call) http.ResponseWriter {
 
 // wrapMiddleware returns the wrapper for a writer that is not one of net/http, and so may compress what it gets.
 func wrapMiddleware(c *call) http.ResponseWriter {
-	c.encodedOutside = firstValue(c.real.Header(), "Content-Encoding") != ""
+	c.encodedOutside = FirstValue(c.real.Header(), "Content-Encoding") != ""
 	return wrapper{c}
 }
 

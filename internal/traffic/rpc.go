@@ -82,9 +82,9 @@ func timeoutOf(r *http.Request) time.Duration {
 		return 0
 	}
 
-	number := firstValue(r.Header, "Connect-Timeout-Ms")
+	number := FirstValue(r.Header, "Connect-Timeout-Ms")
 	unit := time.Millisecond
-	if timeout := firstValue(r.Header, "Grpc-Timeout"); timeout != "" {
+	if timeout := FirstValue(r.Header, "Grpc-Timeout"); timeout != "" {
 		last := len(timeout) - 1
 		number = timeout[:last]
 		unit = grpcTimeoutUnit(timeout[last])
@@ -134,10 +134,10 @@ func (c *call) timedOut() bool {
 
 // grpcStatus returns the gRPC status in a header or trailer, or "".
 func grpcStatus(h http.Header) string {
-	if status := firstValue(h, "Grpc-Status"); status != "" {
+	if status := FirstValue(h, "Grpc-Status"); status != "" {
 		return status
 	}
-	return firstValue(h, http.TrailerPrefix+"Grpc-Status")
+	return FirstValue(h, http.TrailerPrefix+"Grpc-Status")
 }
 
 // grpcResult returns the result of the gRPC status in a header or trailer, or good if there is none.

@@ -45,7 +45,7 @@ func (c *call) willFlush() {
 	}
 
 	// A gzip writer passes on its header with the first write, and keeps the data until it is flushed itself.
-	onlyGzipHeader := c.written == gzipHeaderBytes && firstValue(c.header, "Content-Encoding") == "gzip"
+	onlyGzipHeader := c.written == gzipHeaderBytes && FirstValue(c.header, "Content-Encoding") == "gzip"
 	if onlyGzipHeader && c.streams() {
 		c.markHeld()
 		return
@@ -120,5 +120,5 @@ func (c *call) neverSent() bool {
 
 // isEventStream reports whether header, which may be nil, declares server-sent events.
 func isEventStream(header http.Header) bool {
-	return withoutParameters(firstValue(header, "Content-Type")) == "text/event-stream"
+	return withoutParameters(FirstValue(header, "Content-Type")) == "text/event-stream"
 }

@@ -54,8 +54,8 @@ func (t *tracker) abort(q *request) bool {
 	if q.http1 && t.raw != nil {
 		t.closeUnderHandler()
 	}
-	if q.cancel != nil {
-		q.cancel(ErrDraining)
+	if q.ctx.cancelable() {
+		q.ctx.cancelForDrain()
 	}
 	t.seq.Add(1)
 	return true

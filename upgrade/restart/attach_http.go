@@ -23,13 +23,13 @@ type request struct {
 	since  time.Time
 	writer http.ResponseWriter // the server's own; valid only while the request is listed
 
+	ctx      requestContext // only a GET has it, unless CloseAfter is Never
 	kind     responseKind
-	cancel   context.CancelCauseFunc // cancels a GET, unless CloseAfter is Never; otherwise nil
-	poll     bool                    // a request of package httpapi that ends at a drain, such as a long poll
+	poll     bool // a request of package httpapi that ends at a drain, such as a long poll
 	http1    bool
 	unframed bool // the client speaks HTTP/1.0, which has no chunked encoding
 
-	cancelled atomic.Bool // a drain has called cancel
+	cancelled atomic.Bool // a drain has cancelled ctx as that of an event stream
 	unlisted  bool        // the request has left the list, because it has ended or was aborted
 
 	progress
@@ -225,10 +225,6 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// The classifier wraps the handler, and watches the response to tell streams from ordinary requests.
 		c := t.classify(h, w, r)
 		next = c.asHandler()
-		if c.cancel != nil {
-			// Cancel only after meter.Serve, which takes a cancelled context to mean that the client has left.
-			defer c.cancel(nil)
-		}
 		t.addRequest(&c.request, r.ProtoMajor)
 		defer t.removeRequest(&c.request)
 	}

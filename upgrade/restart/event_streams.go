@@ -1,11 +1,12 @@
 package restart
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
 // A responseKind determines how a drain ends a request.
@@ -21,11 +22,11 @@ const eventStreamType = "text/event-stream"
 
 // asksForEvents reports whether r asks for server-sent events and nothing else, as EventSource does.
 func asksForEvents(r *http.Request) bool {
-	return r.Method == http.MethodGet && r.Header.Get("Accept") == eventStreamType
+	return r.Method == http.MethodGet && traffic.FirstValue(r.Header, "Accept") == eventStreamType
 }
 
 func mediaType(h http.Header) string {
-	name, _, _ := strings.Cut(h.Get("Content-Type"), ";")
+	name, _, _ := strings.Cut(traffic.FirstValue(h, "Content-Type"), ";")
 	return strings.ToLower(strings.TrimSpace(name))
 }
 
@@ -40,7 +41,11 @@ func isStreamingType(name string) bool {
 
 // isDownload reports whether the headers describe a finite response, which the client needs in full.
 func isDownload(h http.Header) bool {
-	return h.Get("Content-Length") != "" || strings.HasPrefix(strings.ToLower(h.Get("Content-Disposition")), "attachment")
+	if traffic.FirstValue(h, "Content-Length") != "" {
+		return true
+	}
+	disposition := traffic.FirstValue(h, "Content-Disposition")
+	return disposition != "" && strings.HasPrefix(strings.ToLower(disposition), "attachment")
 }
 
 // A classifier serves one request, and keeps its kind and its progress up to date.
@@ -56,8 +61,8 @@ type classifier struct {
 	withheld bool // the response would end an EventSource for good, and is not sent
 }
 
-// classify wraps the next handler of h in a classifier for r, which detects streaming responses, so that a drain need not wait for
-// them to end. It gives a GET a context that a drain can cancel.
+// classify wraps the next handler of h in a classifier for r, which detects streaming responses, so that a drain need
+// not wait for them to end. It gives a GET a context that a drain can cancel.
 func (t *tracker) classify(h *handler, w http.ResponseWriter, r *http.Request) *classifier {
 	c := &classifier{handler: h.next, t: t, asked: asksForEvents(r)}
 	c.target = target{method: r.Method, host: r.Host, path: r.URL.Path, rawPath: r.URL.RawPath, mux: h.mux}
@@ -68,9 +73,8 @@ func (t *tracker) classify(h *handler, w http.ResponseWriter, r *http.Request) *
 	c.uploadSize = r.ContentLength
 
 	if r.Method == http.MethodGet && t.s.config().CloseAfter != Never {
-		var ctx context.Context
-		ctx, c.cancel = context.WithCancelCause(r.Context())
-		*r = *r.WithContext(ctx) // in place, so that an outer handler sees the Pattern that a ServeMux sets
+		c.ctx.Context = r.Context()
+		*r = *r.WithContext(&c.ctx) // in place, so that an outer handler sees the Pattern that a ServeMux sets
 	}
 	if c.asked {
 		c.kind = eventStream
@@ -92,7 +96,7 @@ func (c *classifier) asHandler() http.Handler {
 
 // askToReconnect keeps the client of an event stream from sending its next request to this process.
 func (q *request) askToReconnect(h http.Header) {
-	if q.http1 && q.cancel != nil {
+	if q.http1 && q.ctx.cancelable() {
 		h.Set("Connection", "close")
 	}
 }
@@ -193,9 +197,9 @@ func (t *tracker) endStreams() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
-		if q.kind == eventStream && q.cancel != nil {
+		if q.kind == eventStream && q.ctx.cancelable() {
 			q.cancelled.Store(true)
-			q.cancel(ErrDraining)
+			q.ctx.cancelForDrain()
 		}
 	}
 }

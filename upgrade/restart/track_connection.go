@@ -109,6 +109,7 @@ func (t *tracker) markClosed() {
 func (t *tracker) announceClose() {
 	t.mu.Lock()
 	close(t.closed)
+	t.readDeadline = longAgo() // so that setReadDeadline skips no call, and reports the closed connection
 	onClose := t.onClose
 	t.mu.Unlock()
 
@@ -166,7 +167,7 @@ func (t *tracker) read(p []byte) (int, error) {
 		if err == nil {
 			return n, nil
 		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) {
+		if !deadlineExceeded(err) {
 			if !errors.Is(err, net.ErrClosed) { // the client has ended the connection, not the server
 				t.hungUp.Store(true)
 			}
@@ -184,6 +185,15 @@ func (t *tracker) read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
+}
+
+// deadlineExceeded reports whether a read has failed because of its deadline. That is how net/http ends a read after
+// every request, so the usual form of the error is recognized without the reflection of errors.Is.
+func deadlineExceeded(err error) bool {
+	if failed, ok := err.(*net.OpError); ok && failed.Err == os.ErrDeadlineExceeded {
+		return true
+	}
+	return errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // waitOutHold freezes a connection whose read a drain has interrupted, until the drain releases hold. It returns at
@@ -246,6 +256,13 @@ func sniffProto(p []byte) int32 {
 func (t *tracker) setReadDeadline(d time.Time, both bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	// net/http clears the deadline several times for each request, although most servers never set one.
+	staysUnlimited := d.IsZero() && t.readDeadline.IsZero()
+	if staysUnlimited && !both {
+		return nil
+	}
+
 	t.readDeadline = d
 	if both {
 		if t.hold == nil {
