@@ -71,6 +71,10 @@ type Control interface {
 	// ProtectSocketFiles restores the file of a Unix socket that is removed before end is called.
 	ProtectSocketFiles() (end func())
 
+	// Closings returns a channel that receives a value when a socket may have been closed: the application has closed a
+	// listener, or an address that it wants is in use. The watchdog must then close its copy.
+	Closings() <-chan struct{}
+
 	// FilterRequests makes every attached server of the application ask admits before it calls its handler.
 	FilterRequests(admits Filter)
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/sched"
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // An acceptor is a listener with deadlines, as those of package net are.
@@ -232,6 +233,7 @@ func (g *gate) Close() (err error) {
 		close(g.closed)
 		g.file.remove()
 		err = g.acceptor.Close()
+		wait.Signal(g.s.closings)
 		if errors.Is(err, net.ErrClosed) {
 			err = nil // a hand-over closes the socket before it calls the server's stop
 		}

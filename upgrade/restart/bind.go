@@ -11,6 +11,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 const (
@@ -27,6 +29,7 @@ func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (socke
 	if !errors.Is(err, syscall.EADDRINUSE) || !errors.As(err, &opErr) {
 		return socket, err
 	}
+	wait.Signal(s.closings)
 
 	switch addr := opErr.Addr.(type) {
 	case *net.UnixAddr:

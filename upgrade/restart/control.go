@@ -26,6 +26,7 @@ const (
 func (c control) Drains() bool                    { return c.drain != noDrain }
 func (c control) DeclarePlainDrain()              { c.s.slow.plainDrain.Store(true) }
 func (c control) Draining() <-chan struct{}       { return c.s.drainingChannel() }
+func (c control) Closings() <-chan struct{}       { return c.s.closings }
 func (c control) CutChildren() string             { return c.s.cutChildren() }
 func (c control) DeferAccepting() <-chan struct{} { return c.s.deferAccepting() }
 func (c control) HasStandby() bool                { return c.s.standby() != nil }

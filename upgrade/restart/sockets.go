@@ -152,6 +152,7 @@ type Sockets struct {
 	hasWaiter atomic.Bool                          // a goroutine waits on changed
 	retired   atomic.Int64                         // counts connections that closed after being asked to
 	changed   chan struct{}                        // signals that the state of a connection has changed
+	closings  chan struct{}                        // see socketcontrol.Control.Closings
 }
 
 // New returns the Sockets of this process. It takes over the sockets that the previous binary or a service manager
@@ -175,6 +176,7 @@ func New(c Config) (*Sockets, error) {
 		lameDuckBegun: make(chan struct{}),
 		conns:         make(map[*tracker]struct{}),
 		changed:       make(chan struct{}, 1),
+		closings:      make(chan struct{}, 1),
 		start:         startup.Get(),
 		started:       processStart(),
 	}

@@ -115,7 +115,7 @@ func (c *commandSocket) serve(ctx context.Context) {
 		c.accept()
 	}
 
-	for wait.For(ctx, socketCheck) == nil {
+	for wait.Tick(ctx, socketCheck) == nil {
 		if c.restarts.inProgress() || c.works() {
 			continue
 		}

@@ -57,7 +57,6 @@ func (m *Monitor) tick(ctx context.Context) response.Finding {
 	started := m.c.Started
 	state := m.ticks
 	state.clockSteps = m.adjustForClockStep(state.clockSteps)
-	started.OutliveStopSignal()
 
 	current := started.Journal.Now()
 	elapsed := min(time.Since(state.lastTick), 3*maxTick) // the process may have been frozen
@@ -94,7 +93,7 @@ func (m *Monitor) isObsolete(bake journal.Bake) bool {
 func (m *Monitor) tickWatch(
 	ctx context.Context, bake journal.Bake, state *tickState, elapsed time.Duration,
 ) response.Finding {
-	state.interval = time.Second // a bake time may have preceded the watch
+	state.interval = wait.Routine // a bake time may have preceded the watch
 	m.countDown(bake, elapsed)
 	m.noteHealth(bake, m.hasStayedHealthy())
 

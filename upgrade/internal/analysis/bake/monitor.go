@@ -174,7 +174,7 @@ func (m *Monitor) Check(ctx context.Context) response.Finding {
 	if m.ticks == nil {
 		m.ticks = m.beginTicks(m.awaitObservation(ctx))
 	} else {
-		wait.For(ctx, m.ticks.interval)
+		wait.Tick(ctx, m.ticks.interval)
 		m.ticks.ticks++
 	}
 

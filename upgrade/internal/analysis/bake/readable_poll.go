@@ -2,7 +2,6 @@ package bake
 
 import (
 	"context"
-	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -11,7 +10,7 @@ import (
 
 // readableInterval is the time between two calls of the Readable hook in a trial, and in an observation outside its bake
 // time.
-const readableInterval = 2 * time.Second
+const readableInterval = wait.Routine
 
 // pollReadable keeps the journal up to date on whether the previous binary could read the data. A starting process or a
 // watchdog needs that answer, but cannot ask the application.
@@ -31,7 +30,7 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 		case started.Observed() && state.Idle() && m.outsideBakeTime(state.Bake):
 			// The binary is accepted and still observed. In the bake time itself, refreshObstacle asks instead.
 			m.recordReadableInWatch(ctx, state.Bake)
-			wait.For(ctx, readableInterval)
+			wait.Tick(ctx, readableInterval)
 		default:
 			// No answer is needed here now, so sleep until the state changes.
 			select {

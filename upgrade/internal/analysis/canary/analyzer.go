@@ -128,7 +128,7 @@ func (a *Analyzer) Check(ctx context.Context) response.Finding {
 		a.sampledAt = time.Now()
 	} else {
 		// An idle server sleeps for some seconds here. They have no traffic, so the empty sample stands for each.
-		for range a.sleepWhileIdle(ctx, a.sample, a.sampledAt) {
+		for range a.sleepWhileIdle(ctx) {
 			a.sampledAt = a.sampledAt.Add(time.Second)
 			a.addSecond(a.sample)
 		}
@@ -148,44 +148,55 @@ func (a *Analyzer) Check(ctx context.Context) response.Finding {
 	return a.suspicion()
 }
 
-// sleepWhileIdle saves wake-ups on a server without traffic and without a binary to judge. s is the latest sample, and
-// sampledAt is its time. It returns the number of whole seconds that it has slept through, all of them without traffic.
-func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, sampledAt time.Time) (skipped int) {
-	if !a.maySleepAfter(s) {
+// sleepWhileIdle saves wake-ups on a server without traffic. It returns the number of whole seconds that it has slept
+// through, all of them without traffic.
+func (a *Analyzer) sleepWhileIdle(ctx context.Context) (skipped int) {
+	if !a.maySleepAfter(a.sample) {
 		return 0
 	}
 
-	// Sleep until the resource usage has to be read, traffic arrives, or the control loop runs.
-	secondsUntilUsage := rule.ResourceInterval - a.usage.seconds
+	// The resource usage has to be read on time. A comparison may also find something in seconds without traffic, so it
+	// wakes with the other routine checks, on the whole seconds of wait.Tick.
+	seconds := rule.ResourceInterval - a.usage.seconds
+	if comparing, _ := a.phase(); comparing {
+		onTheSecond := a.sampledAt.Round(time.Second)
+		a.sampledAt = a.sampledAt.Add(onTheSecond.Sub(a.sampledAt)) // keeps the monotonic reading
+		untilTick := onTheSecond.Truncate(wait.Routine).Add(wait.Routine).Sub(onTheSecond)
+		seconds = min(seconds, int(untilTick/time.Second))
+	}
+
+	// Sleep for that long, unless traffic arrives or the control loop runs.
 	select {
-	case <-time.After(time.Duration(secondsUntilUsage)*time.Second - time.Since(sampledAt)):
+	case <-time.After(time.Duration(seconds)*time.Second - time.Since(a.sampledAt)):
 	case <-a.c.Meter.Active():
 	case <-a.observed:
 	case <-ctx.Done():
 	}
 
-	// The second in which the usage is read is never skipped.
-	slept := int(time.Since(sampledAt) / time.Second)
-	return min(slept, secondsUntilUsage-1)
+	// The last of those seconds is never skipped.
+	slept := int(time.Since(a.sampledAt) / time.Second)
+	return min(slept, seconds-1)
 }
 
 // maySleepAfter reports whether the server is so idle that s, the latest sample, can stand for the following seconds.
 func (a *Analyzer) maySleepAfter(s traffic.Sample) bool {
-	a.mu.Lock()
-	comparing := a.current != nil && a.current.judge != nil
-	inRun := a.facts.Run.Status == tracking.Working
-	a.mu.Unlock()
-
 	if s.Reached || s.Dropped != 0 {
 		return false // there was traffic: a request has reached the application, or a connection has failed
 	}
 	if s.Full {
 		return false // a sample of a full route table may evict a route, so it cannot be repeated
 	}
-	if comparing || inRun {
-		return false // a binary is being judged, or may be judged soon
+	if _, inRun := a.phase(); inRun || a.c.Started.OnTrial() {
+		return false // a binary's acceptance depends on this analysis, or soon will
 	}
 	return a.c.Ready()
+}
+
+// phase reports whether a binary is being compared with the previous one, and whether a run is in progress.
+func (a *Analyzer) phase() (comparing, inRun bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.current != nil && a.current.judge != nil, a.facts.Run.Status == tracking.Working
 }
 
 // addSecond analyzes one second of traffic, and acts on the result.

@@ -7,10 +7,12 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
@@ -30,11 +32,12 @@ const whyExhausted = "has had no free file descriptor"
 func (s *Started) OutOfDescriptors() bool {
 	const few = 8
 	for range few {
-		f, err := os.Open(os.DevNull)
+		// os.Open would add five system calls for each file, and an observed server asks again and again.
+		fd, err := syscall.Open(os.DevNull, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
 		if err != nil {
 			return s.lacksDescriptors(err)
 		}
-		defer f.Close() // all of them must be open at once
+		defer syscall.Close(fd) // all of them must be open at once
 	}
 	return false
 }
@@ -140,6 +143,7 @@ func (s *Started) watchDescriptors() {
 	}
 	why := journal.CauseOther.Failure("%s for %v", whyExhausted, limit)
 
+	interval := BeatInterval(limit)
 	var exhaustedFor time.Duration
 	for s.OnTrial() || s.Observed() {
 		if s.Ending() {
@@ -147,7 +151,7 @@ func (s *Started) watchDescriptors() {
 		}
 
 		if s.OutOfDescriptors() {
-			exhaustedFor += time.Second
+			exhaustedFor += interval
 		} else {
 			exhaustedFor = 0
 		}
@@ -164,7 +168,7 @@ func (s *Started) watchDescriptors() {
 				exhaustedFor = 0 // the exec has failed, and is tried again later
 			}
 		}
-		time.Sleep(time.Second)
+		time.Sleep(wait.UntilTick(interval))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/procstat"
 	"github.com/leaderlast/leaderlast/internal/sigaction"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
@@ -32,11 +33,21 @@ func (s *Started) settleMarks() {
 }
 
 // renewMarks keeps the marks working until the trial and the observation are over. Each signal.Ignore of the application
-// removes their handler, and nothing announces that.
+// removes their handler, and nothing announces that. It also discards the mark of a stop signal that this process has
+// survived, which would hide a later crash.
 func (s *Started) renewMarks() {
-	for s.OnTrial() || s.Observed() {
-		time.Sleep(time.Second)
+	const forgetEvery = 5 // rounds; a mark is kept for the much longer ShutdownTime
+	for round := 0; s.OnTrial() || s.Observed(); round++ {
+		period := wait.Routine
+		if s.OnTrial() {
+			period = time.Second // most applications set up their signals now
+		}
+		time.Sleep(wait.UntilTick(period))
+
 		sigaction.RenewMarks()
+		if round%forgetEvery == 0 && s.Observed() {
+			crashlog.ForgetStop(s.Program, ShutdownTime)
+		}
 	}
 }
 
@@ -51,13 +62,6 @@ func (s *Started) PauseMarks() {
 func (s *Started) ResumeMarks() {
 	if s.marksStops {
 		crashlog.MarkStops(s.Program)
-	}
-}
-
-// OutliveStopSignal discards the mark of a stop signal that this process has survived, which would hide a later crash.
-func (s *Started) OutliveStopSignal() {
-	if s.marksStops {
-		crashlog.ForgetStop(s.Program, ShutdownTime)
 	}
 }
 

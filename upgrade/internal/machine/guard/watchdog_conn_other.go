@@ -2,6 +2,8 @@
 
 package guard
 
+import "time"
+
 // A WatchdogConn is a server's connection to its watchdog. This operating system has no watchdog, so its methods do
 // nothing.
 type WatchdogConn struct{}
@@ -12,8 +14,8 @@ func (*WatchdogConn) inherit() {}
 // Say discards the message, because this platform has no watchdog process to receive it.
 func (*WatchdogConn) Say(Message) {}
 
-// StartHeartbeats does nothing, because this platform has no watchdog process that checks for a frozen server.
-func (*WatchdogConn) StartHeartbeats() {}
+// startHeartbeats does nothing, because this platform has no watchdog process that checks for a frozen server.
+func (*WatchdogConn) startHeartbeats(time.Duration) {}
 
 // releaseMissing does nothing, because this platform has no watchdog process that holds sockets.
 func (*WatchdogConn) releaseMissing() {}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -116,10 +117,10 @@ func (c *WatchdogConn) Say(msg Message) {
 	}
 }
 
-// StartHeartbeats shows the watchdog that this process is not frozen, until the watchdog exits. It may be called again.
-func (c *WatchdogConn) StartHeartbeats() {
+// startHeartbeats implements [Started.StartHeartbeats].
+func (c *WatchdogConn) startHeartbeats(interval time.Duration) {
 	if link := c.Get(); link != nil {
-		link.heartbeats.Do(func() { go link.beat() })
+		link.heartbeats.Do(func() { go link.beat(interval) })
 	}
 }
 
@@ -200,6 +201,14 @@ func (c *WatchdogConn) pid() int {
 		return link.PID
 	}
 	return 0
+}
+
+// FollowClosings lets the watchdog learn of closed sockets through closings, a result of
+// socketcontrol.Control.Closings, instead of through frequent polls.
+func (c *WatchdogConn) FollowClosings(closings <-chan struct{}) {
+	if link := c.Get(); link != nil {
+		link.closings.Store(&closings)
+	}
 }
 
 // LendOnce uses lend, which may be nil, to give the watchdog copies of the sockets, unless it already has them. The

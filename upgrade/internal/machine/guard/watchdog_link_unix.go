@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // replyTimeout limits the wait for a watchdog's reply.
@@ -29,6 +31,9 @@ type Link struct {
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error
 
 	lent atomic.Bool // the watchdog has its copies of the sockets
+
+	// closings is the result of socketcontrol.Control.Closings, once that is known.
+	closings atomic.Pointer[<-chan struct{}]
 
 	heartbeats sync.Once
 	holds      chan []uint64 // the inodes of a ReplyHolds
@@ -111,17 +116,24 @@ func parseInodes(line string) []uint64 {
 	return inodes
 }
 
-// reportClosed polls the sockets whose inodes are in held, until the watchdog exits, and reports each one that this
+// reportClosed checks the sockets whose inodes are in held, until the watchdog exits, and reports each one that this
 // process closes. The watchdog's copy would otherwise keep the address in use.
 func (l *Link) reportClosed(held []uint64) {
 	open := slices.Clone(held)
 	self := SocketView{Process: "self"}
-	ticker := time.NewTicker(PollInterval)
-	defer ticker.Stop()
 
 	for len(open) > 0 {
+		// With the announcements, a poll is needed only for packet connections, whose Close nobody sees.
+		var announced <-chan struct{}
+		pause := PollInterval
+		if closings := l.closings.Load(); closings != nil {
+			announced = *closings
+			pause = wait.UntilTick(wait.Routine)
+		}
+
 		select {
-		case <-ticker.C: // wait first, so as not to slow down startup
+		case <-time.After(pause): // wait first, so as not to slow down startup
+		case <-announced:
 		case <-l.Ended:
 			return
 		}
@@ -162,13 +174,13 @@ func (l *Link) awaitExit() {
 }
 
 // beat sends heartbeats until the watchdog exits.
-func (l *Link) beat() {
+func (l *Link) beat(interval time.Duration) {
 	l.Say(MsgHeartbeatsOn)
 	for {
 		select {
 		case <-l.Ended:
 			return
-		case <-time.After(BeatInterval):
+		case <-time.After(wait.UntilTick(interval)):
 			l.Say(MsgHeartbeat)
 		}
 	}

@@ -1,6 +1,10 @@
 package guard
 
-import "time"
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
 
 // WatchdogEnv passes the link to the watchdog across an exec: "<descriptor>:<watchdog's pid>:<server's pid>".
 const WatchdogEnv = "LEADERLAST_LIFE"
@@ -39,11 +43,14 @@ const (
 // itself.
 const FirstSocketFD = 128
 
-// PollInterval is the time between checks for sockets that the server has closed.
+// PollInterval is the time between checks for sockets that the server has closed, unless it announces those.
 const PollInterval = 100 * time.Millisecond
 
-// BeatInterval is the time between two heartbeats.
-const BeatInterval = time.Second
+// BeatInterval returns the time between two heartbeats, or two looks at the free descriptors, for a server that may
+// fail in those ways for confirm. It is 4 s by default, because each look costs an idle server a wake-up.
+func BeatInterval(confirm time.Duration) time.Duration {
+	return min(max((confirm/30).Truncate(wait.Routine), time.Second), 2*wait.Routine)
+}
 
 const (
 	// watchdogExitTimeout limits the wait for a watchdog that was asked to exit.
@@ -66,7 +73,7 @@ func (s *Started) reportBoot() {
 		return // the watchdog monitors the trial
 	}
 	if s.hasWatchdogOfObservation() {
-		s.Watchdog.StartHeartbeats()
+		s.StartHeartbeats()
 		return
 	}
 
@@ -104,4 +111,9 @@ func (s *Started) Runs() {
 		s.Watchdog.Over()
 	}
 	s.LeaveSignals()
+}
+
+// StartHeartbeats shows the watchdog that this process is not frozen, until the watchdog exits. It may be called again.
+func (s *Started) StartHeartbeats() {
+	s.Watchdog.startHeartbeats(BeatInterval(s.Journal.Now().ConfirmTimeout()))
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,21 +19,37 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-const (
-	bakePoll     = time.Second      // interval for checking whether the observation has ended
-	maxBakePause = 10 * time.Second // longest delay before restarting a crashing binary that cannot be rolled back
-)
+// maxBakePause is the longest delay before restarting a crashing binary that cannot be rolled back.
+const maxBakePause = 10 * time.Second
 
 // bakeActive reports whether the accepted binary is still observed, or the last voter's escape is armed. The server
 // then still needs the watchdog. It assumes so if the journal is unreadable.
 func (w *watchdog) bakeActive() bool {
-	j, err := journal.Load(binfile.Program{Path: w.binary})
-	return err != nil || j.Bake.Active() || j.Escape.Armed
+	binary := binfile.Program{Path: w.binary}
+
+	// Decoding the journal would be most of an idle watchdog's work, so an unchanged file is not read again.
+	file, _ := os.Lstat(binfile.JournalPath(binary))
+	if !isUnchanged(w.journalFile, file) {
+		j, err := journal.Load(binary)
+		if err != nil {
+			return true
+		}
+		w.journal = j
+		w.journalFile = file
+	}
+	return w.journal.Bake.Active() || w.journal.Escape.Armed
+}
+
+// isUnchanged reports whether before and now, which may be nil, describe the same version of a file.
+func isUnchanged(before, now fs.FileInfo) bool {
+	return before != nil && now != nil && os.SameFile(before, now) && before.ModTime().Equal(now.ModTime())
 }
 
 // frozenLimit returns how long a server may go without a heartbeat before the watchdog kills it as hung. That is the
 // confirm timeout, but at least five heartbeat intervals.
-func (w *watchdog) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.BeatInterval) }
+func (w *watchdog) frozenLimit() time.Duration {
+	return max(w.Confirm, 5*guard.BeatInterval(w.Confirm))
+}
 
 // awaitPutBack waits for any running put-back command to finish, and reports whether there was one. That command
 // suspends the server for a manual rollback, which must not count as a hang. A noticeable wait for the command's lock

@@ -13,10 +13,7 @@ import (
 // run is the watchdog's event loop, which handles messages, signals, timeouts and the server's death. A recovery ends
 // in an exec, so run returns an exit status only if none was needed or possible.
 func (w *watchdog) run(messages <-chan message) int {
-	interval := guard.PollInterval
-	if w.Bake {
-		interval = bakePoll
-	}
+	interval := w.tickInterval()
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 
@@ -33,6 +30,17 @@ func (w *watchdog) run(messages <-chan message) int {
 			if over := w.handleMessage(msg); over {
 				return 0
 			}
+			if !w.Bake {
+				continue
+			}
+
+			// In the observation, a message stands in for a tick, so only the heartbeats of a healthy server wake this
+			// process.
+			if msg.Message == guard.MsgHeartbeat && !w.bakeActive() {
+				return 0
+			}
+			interval = w.tickInterval()
+			ticker.Reset(interval)
 
 		case sig := <-w.signals.c:
 			if over := w.handleSignal(sig); over {
@@ -48,6 +56,17 @@ func (w *watchdog) run(messages <-chan message) int {
 			return w.handleDeath(messages)
 		}
 	}
+}
+
+// tickInterval returns the time between two calls of handleTick.
+func (w *watchdog) tickInterval() time.Duration {
+	switch {
+	case !w.Bake:
+		return guard.PollInterval
+	case w.beats || w.Witness:
+		return guard.BeatInterval(w.Confirm) * 3 / 2
+	}
+	return time.Second // the server is starting, and may close sockets without a report
 }
 
 // handleTick does the watchdog's periodic work after interval has passed, and recovers a server that hangs. It reports

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -24,6 +25,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/crashlog"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // WatchEnv makes a process run as a watchdog: "<descriptor>:<server's pid>".
@@ -171,6 +173,10 @@ type watchdog struct {
 	signals *signalLog
 	left    time.Duration // time until the server is overdue, counted only while the watchdog runs
 	beats   bool          // the server has announced heartbeats
+
+	// Only bakeActive uses these.
+	journal     journal.Journal
+	journalFile fs.FileInfo // the file from which journal was read
 
 	// These are set once the server has died.
 	exitStatus unix.WaitStatus

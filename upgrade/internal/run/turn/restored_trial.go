@@ -15,7 +15,7 @@ import (
 
 const (
 	restoredInterval = 250 * time.Millisecond // between two health checks of the restored binary
-	obstacleInterval = 5 * time.Second        // between two looks for an obstacle to the return
+	obstacleInterval = 2 * wait.Routine       // between two looks for an obstacle to the return
 )
 
 // JudgeRestored checks the health of the restored binary until its trial is over, or ctx is done. It works beside the
@@ -75,7 +75,7 @@ func (t *Trial) NoteObstacleToReturn(ctx context.Context) {
 		if obstacle := t.obstacleToReturn(bake); obstacle != bake.Return.Obstacle {
 			t.recordObstacle(bake, obstacle)
 		}
-		_ = wait.For(ctx, obstacleInterval) // the loop's condition notices a shutdown
+		_ = wait.Tick(ctx, obstacleInterval) // the loop's condition notices a shutdown
 	}
 }
 

@@ -92,8 +92,11 @@ func (t *Trial) WatchBake(ctx context.Context) {
 
 	// Heartbeats and lending are for a full watchdog. A mere witness only notes how the server exits.
 	if t.journal().Bake.WitnessPID == 0 { // the watchdog is a full one
-		started.Watchdog.StartHeartbeats()
+		started.StartHeartbeats()
 		started.Watchdog.LendOnce(t.c.Lend)
+		if t.c.Sockets != nil {
+			started.Watchdog.FollowClosings(t.c.Sockets.Closings())
+		}
 	}
 	if started.Ending() { // a shutdown has begun meanwhile
 		started.Watchdog.Over() // dismiss the watchdog
