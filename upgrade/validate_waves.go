@@ -26,7 +26,7 @@ func (c Config) validateRollout() error {
 		errs = append(errs, errors.New("upgrade: Config.Rollout: FetchByWave cannot be a default, "+
 			"because a release that calls NoWayBack must be staged without it; set it for each upgrade"))
 	}
-	if !regexp.MustCompile(`^[\w./:-]{0,63}$`).MatchString(c.Zone) {
+	if c.Zone != "" && !regexp.MustCompile(`^[\w./:-]{1,63}$`).MatchString(c.Zone) {
 		errs = append(errs, fmt.Errorf("upgrade: Config.Zone is %.80q; "+
 			"it may have at most 63 letters, digits and ._-/: characters", c.Zone))
 	}

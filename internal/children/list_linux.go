@@ -10,6 +10,12 @@ import (
 
 // List returns the children of this process. Those that /proc hides have the name "?".
 func List() (list []Child) {
+	// Every start asks, and most processes have no child. Reading /proc would then cost clients a millisecond.
+	const anyChild = unix.WEXITED | unix.WNOHANG | unix.WNOWAIT | unix.WALL
+	if unix.Waitid(unix.P_ALL, 0, new(unix.Siginfo), anyChild, nil) == unix.ECHILD {
+		return nil
+	}
+
 	for _, n := range candidates("self") {
 		if s := procstat.Of(n); s.Parent == os.Getpid() {
 			list = append(list, Child{PID: n, Name: s.Name, Ended: s.Exited()})

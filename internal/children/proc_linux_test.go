@@ -29,3 +29,19 @@ func TestOf(t *testing.T) {
 		findsChild(t)
 	})
 }
+
+func TestList(t *testing.T) {
+	if got := children.List(); len(got) > 0 {
+		t.Fatalf("the children are %v, want none", got)
+	}
+
+	cmd := exec.Command("sleep", "600")
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer cmd.Wait()
+	defer cmd.Process.Kill()
+	if got := children.List(); len(got) != 1 || got[0].PID != cmd.Process.Pid {
+		t.Errorf("the children are %v, want %d", got, cmd.Process.Pid)
+	}
+}

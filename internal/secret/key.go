@@ -30,6 +30,10 @@ var (
 // forms as [SigningKeys].
 func IsKey(text string) bool {
 	return slices.ContainsFunc(readings(text), func(reading string) bool {
+		// Every start checks some paths, and need not wait for the patterns to be compiled.
+		if !strings.Contains(reading, "RW") && !strings.Contains(reading, "-----BEGIN") {
+			return false
+		}
 		return partOfSigningKey().MatchString(reading) || pemKey().MatchString(reading)
 	})
 }

@@ -31,6 +31,9 @@ func Compare(a, b string) (order int, ok bool) {
 	if a == b {
 		return 0, true
 	}
+	if a == "" || b == "" {
+		return 0, false // as is usual at a start, which need not wait for the patterns to be compiled
+	}
 	if order, ok := compareReleases(a, b); ok {
 		return order, true
 	}

@@ -307,3 +307,53 @@ func TestAcceptYieldsAfterPause(t *testing.T) {
 		t.Errorf("%d more clients were accepted, and the first one was not heard", crowd)
 	}
 }
+
+// The watchdog's copy of a socket keeps its address in use until the closing is announced.
+func TestAnnouncesClosings(t *testing.T) {
+	g := openGate(t)
+	closings := g.s.Exec().Control.Closings()
+	wantAnnounced := func(after string, want bool) {
+		t.Helper()
+		announced := len(closings) > 0
+		if announced {
+			<-closings
+		}
+		if announced != want {
+			t.Errorf("after %s: announced is %v", after, announced)
+		}
+	}
+	wantAnnounced("Listen", false)
+
+	occupied, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer occupied.Close()
+	if _, err := g.s.ListenPacket(t.Context(), "udp", occupied.LocalAddr().String()); err == nil {
+		t.Fatal("the address was bound twice")
+	}
+	wantAnnounced("a bind of an address in use", true)
+
+	g.Close()
+	wantAnnounced("Close", true)
+}
+
+// Calls that change nothing are skipped, but must still report a closed connection.
+func TestClearingTheDeadlineOfAClosedConnectionFails(t *testing.T) {
+	g := openGate(t)
+	dial(t, g.Addr().String())
+	c, err := g.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.SetReadDeadline(time.Time{}); err != nil {
+		t.Error(err)
+	}
+
+	c.Close()
+	for range 2 {
+		if err := c.SetReadDeadline(time.Time{}); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("got %v, want net.ErrClosed", err)
+		}
+	}
+}

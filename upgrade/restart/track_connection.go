@@ -263,17 +263,19 @@ func (t *tracker) setReadDeadline(d time.Time, both bool) error {
 		return nil
 	}
 
-	t.readDeadline = d
-	if both {
-		if t.hold == nil {
-			return t.raw.SetDeadline(d)
-		}
-		return t.raw.SetWriteDeadline(d)
+	var err error
+	switch held := t.hold != nil; {
+	case both && !held:
+		err = t.raw.SetDeadline(d)
+	case both:
+		err = t.raw.SetWriteDeadline(d)
+	case !held:
+		err = t.raw.SetReadDeadline(d)
 	}
-	if t.hold != nil {
-		return nil
+	if err == nil {
+		t.readDeadline = d
 	}
-	return t.raw.SetReadDeadline(d)
+	return err
 }
 
 // freeze suspends reading from an idle connection until thaw, so that no request starts just before a restart. It takes

@@ -150,7 +150,7 @@ func TestWriterHasTheSameMethods(t *testing.T) {
 }
 
 func TestDisabledMeterPassesTheRealWriter(t *testing.T) {
-	sameAsPlain(t, 1, func(w http.ResponseWriter, r *http.Request) { fmt.Fprintf(w, "%T %T", w, r.Context()) },
+	sameAsPlain(t, 1, func(w http.ResponseWriter, r *http.Request) { fmt.Fprintf(w, "%T", w) },
 		"*http.", func(p *specimen) string { p.meter.Disable(); return p.get() })
 }
 

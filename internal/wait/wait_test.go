@@ -1,0 +1,33 @@
+package wait_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
+)
+
+// Loops that begin at different times must wake together, and none may spin.
+func TestTickSharesWakeUps(t *testing.T) {
+	for offset := time.Duration(0); offset < wait.Routine; offset += 333 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			origin := time.Now()
+			time.Sleep(offset)
+
+			for range 3 {
+				began := time.Now()
+				if err := wait.Tick(t.Context(), wait.Routine); err != nil {
+					t.Fatal(err)
+				}
+				if slept := time.Since(began); slept < wait.Routine/2 || slept > wait.Routine*3/2 {
+					t.Errorf("offset %v: slept for %v", offset, slept)
+				}
+				if woke := time.Since(origin); woke%wait.Routine != 0 {
+					t.Errorf("offset %v: woke after %v", offset, woke)
+				}
+				time.Sleep(time.Millisecond) // the check
+			}
+		})
+	}
+}
