@@ -46,11 +46,12 @@ func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Fa
 		return journal.Failure{}, err
 	}
 
-	err := s.Journal.Edit(func(j *journal.Journal) {
+	err := s.beginRollback(func(j *journal.Journal) bool {
 		*j = j.Revoked(*target, why)
 		j.NewFile = binfile.StampOf(binfile.Info(s.Program))
 		j.Bake.Fail(why.Why)
 		j.BeginRestoredTrial(*target, s.Start.Args)
+		return true
 	})
 	if err != nil {
 		return journal.Failure{}, err
@@ -61,6 +62,15 @@ func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Fa
 	keep := func(v binfile.Version) bool { return !v.Is(failed) }
 	_ = swap.DropVersions(state.Executable(s.Program), keep)
 	return why, nil
+}
+
+// beginRollback writes a change that reports whether it has begun a rollback. If the control loop is running, the
+// journal is sealed in the same step, so that the loop sees the rollback and cannot change it.
+func (s *Started) beginRollback(change func(*journal.Journal) (begun bool)) error {
+	if s.Trial.hasRun() {
+		return s.Journal.EditAndSeal(change)
+	}
+	return s.Journal.Edit(func(j *journal.Journal) { change(j) })
 }
 
 // checkDigests returns an error unless the running and the previous binary have these digests. It keeps a rollback from
@@ -91,11 +101,12 @@ func (s *Started) FailRestored(ctx context.Context, why journal.Failure) error {
 
 	// Reading the files takes time, in which the trial may have ended.
 	stillOnTrial := false
-	err := s.Journal.Edit(func(j *journal.Journal) {
+	err := s.beginRollback(func(j *journal.Journal) bool {
 		stillOnTrial = j.Bake.Return.OnTrial()
 		if stillOnTrial {
 			*j = j.Returning(restored.Program, restored.Version, why)
 		}
+		return stillOnTrial
 	})
 	if err != nil {
 		s.KeepRestored()

@@ -58,6 +58,27 @@ func (s *Store) Seal(change func(*Journal)) error {
 	return nil
 }
 
+// EditAndSeal is like [Store.Edit], for a change that reports whether it has begun the rollback of an accepted or
+// restored binary. If so, later changes by this process fail, as after [Store.Seal].
+func (s *Store) EditAndSeal(change func(*Journal) (begun bool)) error {
+	s.lockForChange()
+	defer s.mu.Unlock()
+
+	var begun bool
+	if err := s.write(func(j *Journal) { begun = change(j) }); err != nil {
+		return err
+	}
+	s.sealed = begun
+	return nil
+}
+
+// Sealed reports whether this process has begun to roll itself back.
+func (s *Store) Sealed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sealed
+}
+
 // SealInMemory is like [Store.Seal] but does not write the file, for a process that is unable to. It may follow a Seal.
 func (s *Store) SealInMemory(change func(*Journal)) error {
 	s.lockForChange()

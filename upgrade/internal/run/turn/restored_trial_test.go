@@ -193,6 +193,29 @@ func TestReturnsFromARestoredBinaryThatIsNeverReady(t *testing.T) {
 	})
 }
 
+// The control loop runs until the return asks it to stop. In between, it must neither end the trial, which would keep
+// the accepted binary from starting, nor tidy the journal.
+func TestLoopLeavesAReturnAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLateFailure(t, nil, "m1")
+		s.previousUnready.Store(true)
+		s.rollBackLocally("m1")
+		restored := s.At("m1").Guard
+
+		s.Must(restored.FailRestored(s.Ctx, journal.CauseUnready.Failure("is not ready")))
+		s.after(time.Second)
+
+		select {
+		case <-restored.Trial.Over:
+			t.Error("the loop has ended the trial")
+		default:
+		}
+		if phase := restored.Journal.Now().Phase; phase != journal.PhaseReturning {
+			t.Errorf("the journal has the phase %q", phase)
+		}
+	})
+}
+
 // The watch of a run ends with the rollback of its member, so the return has to begin it again.
 func TestReturnsDuringTheRun(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)

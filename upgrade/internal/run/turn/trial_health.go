@@ -88,6 +88,9 @@ func (t *Trial) finishUnneededTrial() {
 	if t.Started.RestoredOnTrial() {
 		return // see JudgeRestored
 	}
+	if t.Started.Journal.Sealed() {
+		return // that trial has failed, and the guard would take its end for a shutdown, and not start the other binary
+	}
 
 	if t.Started.Observed() {
 		t.finish(watchdogStays)
