@@ -230,7 +230,7 @@ func downloadSlowly(_ context.Context, url string) error {
 // if the server refuses the stream.
 func followEvents(upgraded context.Context, url string) error {
 	for {
-		body, err := openBody(upgraded, singleUseClient, url+"/events")
+		body, err := openBody(upgraded, singleUseClient, url+"/ticks")
 		if upgraded.Err() != nil {
 			return nil
 		}

@@ -47,23 +47,23 @@ var (
 // A costCase is a kind of release, and a row of the table.
 type costCase struct {
 	name      string
-	behaviour string     // COST_BEHAVIOUR of costserver
+	behaviour string     // the release's state in examples/internal/testapp
 	beside    longClient // nil if there are only short requests
 	want      outcome
 }
 
 // costCases start in this order, so the longest come first.
 var costCases = []costCase{
-	{name: "hangs at start", behaviour: "hangs-at-start", want: rolledBack},
-	{name: "never ready", behaviour: "never-ready", want: rolledBack},
-	{name: "ready at first, then not", behaviour: "relapses", want: rolledBack},
-	{name: "requests hang", behaviour: "requests-hang", want: rolledBack},
-	{name: "answers 500", behaviour: "answers-500", want: rolledBack},
-	{name: "panics at start", behaviour: "panics-at-start", want: rolledBack},
-	{name: "good, beside a download", behaviour: "healthy", beside: downloadSlowly, want: installed},
-	{name: "good, beside an event stream", behaviour: "healthy", beside: followEvents, want: installed},
-	{name: "good, warms up for 6 s", behaviour: "warms-up", want: installed},
-	{name: "good, with an undeclared warm-up of 8 s", behaviour: "starts-cold", want: installed},
+	{name: "hangs at start", behaviour: "boots", want: rolledBack},
+	{name: "never ready", behaviour: "is cold", want: rolledBack},
+	{name: "ready at first, then not", behaviour: "relapses after 4 s", want: rolledBack},
+	{name: "requests hang", behaviour: "hangs", want: rolledBack},
+	{name: "answers 500", behaviour: "answers 500", want: rolledBack},
+	{name: "panics at start", behaviour: "crashes", want: rolledBack},
+	{name: "good, beside a download", behaviour: "is healthy", beside: downloadSlowly, want: installed},
+	{name: "good, beside an event stream", behaviour: "is healthy", beside: followEvents, want: installed},
+	{name: "good, warms up for 6 s", behaviour: "warms up for 6 s", want: installed},
+	{name: "good, with an undeclared warm-up of 8 s", behaviour: "answers 500 for 8 s", want: installed},
 }
 
 // A costRow holds the results of one case. A result is nil if the upgrade did not end as it must.
@@ -114,7 +114,7 @@ func (c *cost) cells() string {
 	return fmt.Sprintf("%.1f | %d of %d", c.outage.Seconds(), c.failed, c.sent)
 }
 
-// costFixtures are what all cases share: both versions of costserver, a key, and the file to download.
+// costFixtures are what all cases share: both versions of the server, a key, and the file to download.
 type costFixtures struct {
 	dir string
 	key archive.PrivateKey
@@ -130,10 +130,10 @@ func newCostFixtures(b *testing.B) *costFixtures {
 	}
 	f := &costFixtures{dir: b.TempDir(), key: key}
 
-	// Like the other servers, costserver is built with the library's go.mod.
+	// Like the other servers, this one is built with the library's go.mod.
 	for _, version := range versions {
 		build := exec.CommandContext(b.Context(), "go", "build", "-buildvcs=false",
-			"-ldflags", "-s -w -X main.version="+version, "-o", f.binary(version), "bench/testdata/costserver/main.go")
+			"-ldflags", "-s -w -X main.version="+version, "-o", f.binary(version), "./examples/internal/testapp")
 		build.Dir = ".."
 		if out, err := build.CombinedOutput(); err != nil {
 			b.Fatalf("%s: %v\n%s", build, err, out)
@@ -151,19 +151,19 @@ func (f *costFixtures) install(t *concurrentCase, behaviour, restart string) *se
 	server := servertest.New(t)
 	server.Label = t.name
 	server.Tool = f.binary(versions[0])
-	server.Env = []string{
-		"COST_ADDR=" + server.Addr,
-		"COST_RESTART=" + restart,
-		"COST_BEHAVIOUR=" + behaviour,
-		"COST_DOWNLOAD=" + f.download(),
+	server.Env = []string{"ADDR=" + server.Addr, "READY_HOOK=1"}
+	if restart == "hand-over" {
+		server.Env = append(server.Env, "HAND_OVER=1")
 	}
+	server.WriteFile(versions[1]+" "+behaviour, nil, 0o644)
+	server.Must(os.Symlink(f.download(), server.Path("large")))
 
 	binary, err := os.ReadFile(f.binary(versions[0]))
 	server.Must(err)
-	server.WriteFile("costserver", binary, 0o755)
+	server.WriteFile("app", binary, 0o755)
 	server.WriteFile("release.pub", []byte(f.key.Public().Text()), 0o644)
 	server.Pack("release.zip", servertest.Release{
-		Manifest: archive.Manifest{Product: "costserver", Version: versions[1], Counter: 2},
+		Manifest: archive.Manifest{Product: "app", Version: versions[1], Counter: 2},
 		Binary:   f.binary(versions[1]),
 		Keys:     []archive.PrivateKey{f.key},
 	})
@@ -176,7 +176,7 @@ func (f *costFixtures) measure(b *testing.B, c costCase, restart string) *cost {
 	server := f.install(&concurrentCase{TB: b, name: c.name + ", by " + restart}, c.behaviour, restart)
 	url := "http://" + server.Addr
 	defer server.Kill()
-	server.Start(server.Command("./costserver"))
+	server.Start(server.Command("./app"))
 	awaitVersion(server, versions[0])
 
 	stopTraffic := startOpenLoop(url)

@@ -10,12 +10,10 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
@@ -80,23 +78,7 @@ func TestLongRequests(t *testing.T) {
 // 1.1.0.zip beside it.
 func installWithHandlers(t *testing.T) *servertest.Server {
 	server := servertest.New(t)
-	server.Tool = server.Path("hello")
-
-	source, err := os.Getwd()
-	server.Must(err)
-	added := map[string]string{filepath.Join(source, "handlers.go"): filepath.Join(source, "testdata", "handlers.go")}
-	overlay, err := json.Marshal(map[string]any{"Replace": added})
-	server.Must(err)
-	overlayPath := filepath.Join(server.Root, "overlay.json")
-	server.WriteFile(overlayPath, overlay, 0o644)
-
-	goFlags := "GOFLAGS=" + os.Getenv("GOFLAGS") + " -overlay=" + overlayPath
-	binary, err := linktest.Link(".", []string{goFlags}, "main.version", "main.addr")
-	server.Must(err)
-
-	server.Must(binary.Write(server.Tool, map[string]string{"main.version": "1.0.0", "main.addr": server.Addr}))
-	_, err = binary.Releases(server.Dir, "hello", map[string]string{"main.version": "1.1.0", "main.addr": server.Addr})
-	server.Must(err)
+	installHello(server, "testdata/handlers.go").release(server, "1.1.0", 2, server.Addr)
 	return server
 }
 

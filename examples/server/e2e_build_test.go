@@ -15,8 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
-	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/internal/freeport"
+	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 

@@ -13,19 +13,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/linktest"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-func TestMain(m *testing.M) {
-	proctest.Guard()
-	os.Exit(m.Run())
-}
+var builds = &servertest.Builds{Product: "tftpd", Package: ".", Variables: []string{"main.crashes"}}
+
+func TestMain(m *testing.M) { servertest.Main(m, 2, builds) }
 
 const nobody = 65534
 
@@ -39,12 +37,9 @@ type tftpd struct {
 func install(t *testing.T, image []byte) *tftpd {
 	s := &tftpd{Server: servertest.New(t)}
 	s.Tool = s.Path("tftpd")
-	binary, err := linktest.Link(".", nil, "main.version", "main.crashes")
-	s.Must(err)
-	s.Must(binary.Write(s.Path("tftpd"), map[string]string{"main.version": "1.0.0"}))
-	_, err = binary.Releases(s.Dir, "tftpd",
-		map[string]string{"main.version": "1.1.0"}, map[string]string{"main.version": "1.2.0", "main.crashes": "yes"})
-	s.Must(err)
+	s.Install(builds, "1.0.0")
+	s.CopyFile("1.1.0.zip", builds.Archive(t, "1.1.0"))
+	s.CopyFile("1.2.0.zip", builds.Archive(t, "1.2.0", "main.crashes=yes"))
 	s.WriteFile("files/boot.img", image, 0o755)
 	s.Must(filepath.WalkDir(s.Root, func(path string, _ fs.DirEntry, _ error) error {
 		return os.Chown(path, nobody, nobody)

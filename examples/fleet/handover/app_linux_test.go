@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -18,10 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/examples/internal/apptest"
 	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -29,68 +27,59 @@ import (
 const v0, v1, v2, v3, v4 = "1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0"
 
 var (
-	made     string // the directory of the binary, its archives and the key
+	builds   = apptest.NewBuilds("testdata/driver.go")
 	postgres *localpg.Server
 )
 
 func TestMain(m *testing.M) {
-	proctest.Guard()
-	flag.Parse()
-	proctest.Overlap(6)
-	var err error
-	if made, err = os.MkdirTemp("", "handover-"); err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(made)
-	if m.Run(); postgres != nil {
+	servertest.Main(m, 6, builds)
+	if postgres != nil {
 		postgres.Close()
 	}
 }
-
-var build = sync.OnceValues(func() (*linktest.Binary, error) {
-	binary, err := linktest.Link("./testdata/app", nil, "main.version")
-	if err != nil {
-		return nil, err
-	}
-	var releases []map[string]string
-	for _, version := range []string{v1, v2, v3, v4} {
-		releases = append(releases, map[string]string{"main.version": version})
-	}
-	_, err = binary.Releases(made, "app", releases...)
-	return binary, errors.Join(err, binary.Write(filepath.Join(made, "app"), map[string]string{"main.version": v0}))
-})
 
 var startPostgres = sync.OnceValue(func() (err error) {
 	postgres, err = localpg.Start(context.Background(), "")
 	return err
 })
 
-// An app is one installation of testdata/app.
-type app struct{ *servertest.Server }
+// An app is one installation of the test server.
+type app struct{ apptest.App }
 
 // begin makes the test parallel, and starts a server.
-func begin(t *testing.T, files ...string) app {
+func begin(t *testing.T, switches ...string) app {
 	if testing.Short() {
 		t.Skip("links a program, and upgrades it")
 	}
 	t.Parallel()
-	return start(t, v0, files...)
+	return start(t, v0, switches...)
 }
 
-// start starts v0 with the files that control it, and waits until the version serves. With "fleet" it joins the
-// fleet of the test.
-func start(t *testing.T, version string, files ...string) app {
-	s := app{servertest.New(t)}
-	s.Tool = filepath.Join(made, "app")
-	binary, err := build()
-	s.Must(err)
-	key, err := os.ReadFile(filepath.Join(made, "release.pub"))
-	s.Must(err)
-	s.WriteFile("release.pub", key, 0o644)
-	s.Must(binary.Write(s.Path("app"), map[string]string{"main.version": v0}))
-	s.touch(files...)
-	s.Env = append(s.Env, "ADDR="+s.Addr)
-	if slices.Contains(files, "fleet") {
+// kinds has the settings of each kind of server. All have sessions and record their events.
+var kinds = map[string][]string{
+	"daemon": {"HABITS=daemon", "STOP_FUNCTION=1", "WORKER=1", "RAW_TCP=1", "QUIET=100ms"},
+	"fleet":  {}, // a daemon, for which start adds the database
+	"stream": {"RAW_TCP="},
+	"http":   {"HABITS=", "QUIET=10s"}, // a client that stalls for longer before its request counts as idle
+}
+
+// start starts v0, and waits until version serves. Each switch is a kind of server, a setting with "=", or a file to
+// create. The kind is "daemon" by default, and with "fleet" the server joins the fleet of the test.
+func start(t *testing.T, version string, switches ...string) app {
+	s := app{apptest.Install(t, builds, kinds["daemon"]...)}
+	s.Env = append(s.Env, "HAND_OVER=1", "LINGER=1h", "MIN_HEALTHY=200ms", "STOP_TIMEOUT=5m", "DRAIN_BOUND=500ms",
+		"READY_HOOK=1", "EVENTS=1")
+	for _, name := range switches {
+		if settings, isKind := kinds[name]; isKind {
+			s.Env = append(s.Env, settings...)
+		} else if strings.Contains(name, "=") {
+			s.Env = append(s.Env, name)
+		} else {
+			s.Set(name)
+		}
+	}
+
+	if slices.Contains(switches, "fleet") {
 		err := startPostgres()
 		hosttest.Needs(t, !errors.Is(err, exec.ErrNotFound), "the programs of a PostgreSQL server")
 		s.Must(err)
@@ -101,14 +90,6 @@ func start(t *testing.T, version string, files ...string) app {
 	return s
 }
 
-func (s app) touch(names ...string) {
-	for _, name := range names {
-		s.WriteFile(name, nil, 0o644)
-	}
-}
-
-func (s app) remove(name string) { s.Must(os.Remove(s.Path(name))) }
-
 // run runs a command of the operator, and returns its output.
 func (s app) run(code int, args ...string) string {
 	s.Helper()
@@ -117,13 +98,13 @@ func (s app) run(code int, args ...string) string {
 
 func (s app) install(code int, version string) string {
 	s.Helper()
-	return s.run(code, "--yes", filepath.Join(made, version+".zip"))
+	return s.run(code, "--yes", builds.Archive(s, version))
 }
 
 // beginTrial returns once the run that installs version has started.
 func (s app) beginTrial(version string, flags ...string) {
 	s.Helper()
-	s.run(0, "stage", filepath.Join(made, version+".zip"))
+	s.run(0, "stage", builds.Archive(s, version))
 	s.Begin(s.Upgrade(append([]string{"start"}, flags...)...))
 }
 
@@ -186,7 +167,7 @@ func (s app) dial() (*session, error) {
 		return nil, err
 	}
 	conn.SetDeadline(time.Now().Add(5 * s.Timeout))
-	fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: app\r\nUpgrade: session\r\n\r\n")
+	fmt.Fprint(conn, "GET /hijack HTTP/1.1\r\nHost: app\r\nUpgrade: session\r\n\r\n")
 	c := &session{Conn: conn, answers: bufio.NewReader(conn)}
 	if err := c.ask(); err != nil {
 		return nil, errors.Join(err, conn.Close())

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -32,7 +31,7 @@ func TestSessionsSurvive(t *testing.T) {
 	matrix := tiertest.NewMatrix(t, "daemon")
 	for _, kind := range []string{"daemon", "http", "fleet"} {
 		matrix.Run(kind, func(t *testing.T) {
-			s := begin(t, kind, "crash-"+v3)
+			s := begin(t, kind, v3+" crashes once")
 			traffic := s.StartTraffic(func() error {
 				c, err := s.dial()
 				if err == nil {
@@ -85,7 +84,7 @@ func TestJobFinishesInOldProcess(t *testing.T) {
 	c.Close()
 	s.awaitOld(v0 + " finishing 0 1")
 	s.noEvent("closed database")
-	s.remove("a.running")
+	s.Unset("a.running")
 	s.awaitExit(c)
 	contains(t, s.events(), v0+" finished a\n"+v0+" closed database\n"+v0+" stop hook\n")
 	s.noEvent("member.cut")
@@ -115,13 +114,13 @@ func TestCutWorkIsReported(t *testing.T) {
 	}
 	matrix := tiertest.NewMatrix(t, "signal")
 	for name, c := range map[string]struct {
-		file, message string
-		then          func(s app, old *session)
+		option, message string
+		then            func(s app, old *session)
 	}{
-		"time":   {"brief", "closed 1 connection, because its time was up", func(app, *session) {}},
+		"time":   {"LINGER=1s", "closed 1 connection, because its time was up", func(app, *session) {}},
 		"signal": {"a.job", "left 1 job unfinished", send(syscall.SIGTERM, 1)},
 		"kill":   {"http", "was killed", send(syscall.SIGKILL, 0)},
-		"limit": {"one-old", "MaxOld (1)", func(s app, _ *session) {
+		"limit": {"MAX_OLD=1", "MaxOld (1)", func(s app, _ *session) {
 			second := s.open(v1)
 			s.install(0, v2)
 			s.awaitOld(v1 + " finishing 1 0")
@@ -129,7 +128,7 @@ func TestCutWorkIsReported(t *testing.T) {
 		}},
 	} {
 		matrix.Run(name, func(t *testing.T) {
-			s := begin(t, c.file)
+			s := begin(t, c.option)
 			old := s.open(v0)
 			s.install(0, v1)
 			c.then(s, old)
@@ -170,7 +169,7 @@ func TestRollback(t *testing.T) {
 const skipWarmUp = "--skip-check=server-ready"
 
 func TestRollbackDoesNotWaitForATrial(t *testing.T) {
-	s := begin(t, "unready-"+v1)
+	s := begin(t, v1+" is cold")
 	first := s.open(v0)
 	s.beginTrial(v1, skipWarmUp)
 	s.awaitServing(v1)
@@ -196,7 +195,7 @@ func TestStoppingTheServerStopsOldProcesses(t *testing.T) {
 
 // The old process stops as soon as the migration begins, and stays to restart a successor that crashes.
 func TestMigrationStopsOldProcesses(t *testing.T) {
-	s := begin(t, "migrate-"+v2, "migrating", "crash-"+v2)
+	s := begin(t, "NO_WAY_BACK="+v2, v2+" boots", v2+" crashes once")
 	first := s.open(v0)
 	s.install(0, v1)
 	second := s.open(v1)
@@ -206,7 +205,7 @@ func TestMigrationStopsOldProcesses(t *testing.T) {
 	if second.ask() == nil {
 		t.Error("the session with the outdated version goes on")
 	}
-	s.remove("migrating")
+	s.Unset(v2 + " boots")
 	s.open(v2) // it has waited in the queue
 	s.awaitEvent("notice member.cut", "("+v0+")", "cannot use the data")
 	s.awaitEvent("notice member.cut", "("+v1+")", "cannot use the data")
@@ -229,7 +228,7 @@ func TestOldProcessInAFleet(t *testing.T) {
 		}
 	}
 	s.Must(syscall.Kill(server, syscall.SIGKILL))
-	other := start(t, v1, "fleet", "migrate-"+v2) // it catches up
+	other := start(t, v1, "fleet", "NO_WAY_BACK="+v2) // it catches up
 	other.Await("the killed member is down", func() bool {
 		return slices.ContainsFunc(other.status().Members, func(m api.StatusMember) bool { return !m.Healthy })
 	})
@@ -247,9 +246,9 @@ func TestOneWriter(t *testing.T) {
 	matrix := tiertest.NewMatrix(t, "daemon")
 	for _, kind := range []string{"daemon", "fleet"} {
 		matrix.Run(kind, func(t *testing.T) {
-			s := begin(t, kind, "hang-"+v1)
+			s := begin(t, kind, v1+" boots")
 			s.beginTrial(v1)
-			s.awaitEvent(v1 + " hangs")
+			s.AwaitLog(v1 + " boots")
 			s.open(v0)
 			contains(t, s.run(0, "status"), "restarting")
 			s.Await("pause is refused because of the hand-over", func() bool { // it may time out before any answer
@@ -259,8 +258,8 @@ func TestOneWriter(t *testing.T) {
 				}
 				return strings.Contains(out, "handing over")
 			})
-			s.touch("crash-" + v1)
-			s.remove("hang-" + v1)
+			s.Set(v1 + " crashes once")
+			s.Unset(v1 + " boots")
 			s.Await("the old process has recorded the failure", func() bool { return s.status().Status == "failed" })
 		})
 	}
@@ -269,7 +268,7 @@ func TestOneWriter(t *testing.T) {
 // The new process stays the member of the fleet while the old one has its clients.
 func TestMemberOfAFleetStepsAside(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	s := begin(t, "fleet", "long-trial", "relapse-"+v1)
+	s := begin(t, "fleet", "MIN_HEALTHY=10s", v1+" turns cold")
 	old := s.open(v0)
 	s.beginTrial(v1)
 	s.Await("the status says who serves", func() bool {
@@ -278,7 +277,7 @@ func TestMemberOfAFleetStepsAside(t *testing.T) {
 	})
 	s.awaitServing(v0)
 
-	s.remove("relapse-" + v1)
+	s.Unset(v1 + " is cold")
 	s.Await("the run has finished", func() bool { return s.status().Status == "finished" })
 	s.open(v1)
 	s.alive(old)
@@ -286,12 +285,12 @@ func TestMemberOfAFleetStepsAside(t *testing.T) {
 
 // An old process that hangs through the trial still shows, delays no rollback, and ends with the server.
 func TestFrozenOldProcess(t *testing.T) {
-	s := begin(t, "unready-"+v1)
+	s := begin(t, v1+" is cold")
 	old := s.open(v0)
 	s.beginTrial(v1, skipWarmUp)
 	s.awaitServing(v1)
 	s.Must(syscall.Kill(old.pid, syscall.SIGSTOP))
-	s.remove("unready-" + v1)
+	s.Unset(v1 + " is cold")
 	s.Await("the run has finished", func() bool { return s.status().Status == "finished" })
 	contains(t, s.run(0, "status"), "still runs "+v0)
 	s.run(0, "rollback", "--yes", "--watch")
@@ -303,9 +302,9 @@ func TestFrozenOldProcess(t *testing.T) {
 
 // A response that never ends has Linger, although the Shutdown of its server would wait for longer.
 func TestLingerEndsAStream(t *testing.T) {
-	s := begin(t, "brief", "stream")
+	s := begin(t, "LINGER=1s", "stream")
 	s.openStream()
-	exits := s.Expect(s.Upgrade("--yes", filepath.Join(made, v1+".zip")))
+	exits := s.Expect(s.Upgrade("--yes", s.Release))
 	s.reconnectStream(v1)
 	exits(0)
 	s.awaitEvent("notice member.cut", "closed 1 connection, because its time was up")
@@ -313,7 +312,7 @@ func TestLingerEndsAStream(t *testing.T) {
 
 // A drain that fails before Release is no fault of the release, which can be tried again.
 func TestFailedDrainBlamesNoRelease(t *testing.T) {
-	s := begin(t, "release", "stream")
+	s := begin(t, "HAND_OVER=release", "stream")
 
 	// A request that never reaches its handler is not awaited beforehand.
 	half, err := net.Dial("tcp", s.Addr)
@@ -328,14 +327,14 @@ func TestFailedDrainBlamesNoRelease(t *testing.T) {
 }
 
 func TestDataNeedsRelease(t *testing.T) {
-	s := begin(t, "data")
+	s := begin(t, "DATA=data")
 	contains(t, s.run(upgradecmd.CodeRefused, "check"), "restart-method", "HandOverConfig.Release")
 	s.install(upgradecmd.CodeRefused, v1)
 }
 
 // Without a supervisor, a watchdog restarts a binary that crashes in its bake time. Old processes go on.
 func TestCrashInBakeTime(t *testing.T) {
-	s := begin(t, "bake")
+	s := begin(t, "BAKE_TIME=1h")
 	first := s.open(v0)
 	s.install(0, v1)
 	s.AwaitLog("while it is observed")
@@ -362,7 +361,7 @@ func TestPutBack(t *testing.T) {
 
 // Without a hand-over, a long job delays the restart, and the member reports that meanwhile.
 func TestStatusAnswersDuringStop(t *testing.T) {
-	s := begin(t, "exec", "a.job")
+	s := begin(t, "HAND_OVER=", "a.job")
 	s.awaitEvent("began a")
 	s.beginTrial(v1)
 	s.awaitEvent("stopped fetching")

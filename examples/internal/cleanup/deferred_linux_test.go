@@ -13,18 +13,18 @@ import (
 // keepsVotes takes a server that has one vote through an upgrade, a restart and a rollback.
 func (s app) keepsVotes() {
 	s.Helper()
-	s.run(upgradeCommand, 0)
+	s.Run(upgradeCommand, 0)
 	s.wantVotes(release, 1)
 
 	s.vote()
-	s.run("restart --yes", 0)
+	s.Run("restart --yes", 0)
 	s.wantVotes(release, 2)
-	if status := s.run("status --strict", 0); strings.Contains(status, "crashes=1") {
+	if status := s.Run("status --strict", 0); strings.Contains(status, "crashes=1") {
 		s.Errorf("the restart counts as a crash: %s", status)
 	}
 
 	s.vote()
-	s.run("rollback --yes", 0)
+	s.Run("rollback --yes", 0)
 	s.wantVotes(previous, 3)
 }
 
@@ -45,14 +45,14 @@ func TestRestartRunsDeferredCalls(t *testing.T) {
 			// A call that waited in vain would outlast the commands.
 			s := start(t, habits, "STOP_TIMEOUT=1h")
 			stopTraffic := s.StartTraffic(func() error {
-				_, err := s.get("/ping")
+				_, err := s.Get("/ping")
 				return err
 			})
 
 			s.keepsVotes()
 
 			// A client cannot connect between the removal of the file and its return.
-			if seen := stopTraffic(); seen.Failed > 0 && s.network == "tcp" {
+			if seen := stopTraffic(); seen.Failed > 0 && s.Network == "tcp" {
 				t.Errorf("%d of %d requests have failed: %v", seen.Failed, seen.Sent, seen.FirstError)
 			}
 		})
@@ -63,10 +63,9 @@ func TestAutomaticRollbackRunsDeferredCalls(t *testing.T) {
 	t.Parallel()
 	for _, habits := range []string{"waits for workers", "exits"} {
 		t.Run(habits, func(t *testing.T) {
-			s := start(t, habits, "CONFIRM_TIMEOUT=10s")
-			s.WriteFile(release+" is never ready", nil, 0o644)
+			s := start(t, habits, "CONFIRM=10s", "NEVER_READY="+release)
 
-			s.begin(upgradeCommand)()
+			s.Begin(s.Operator(upgradeCommand))()
 			s.wantVotes(previous, 1)
 			if !strings.Contains(s.ServerLog(), release+" has saved") {
 				t.Error("the failed binary has not run its deferred calls")
@@ -78,13 +77,13 @@ func TestAutomaticRollbackRunsDeferredCalls(t *testing.T) {
 // The watchdog gets the sockets before the deferred calls, and must still have them when the new binary crashes.
 func TestCrashAfterDeferredCallsRefusesNoClient(t *testing.T) {
 	s := start(t, "only saves")
-	s.WriteFile(release+" crashes", nil, 0o644)
+	s.Set(release + " crashes")
 	stopTraffic := s.StartTraffic(func() error {
-		_, err := s.get("/ping")
+		_, err := s.Get("/ping")
 		return err
 	})
 
-	s.run(upgradeCommand, upgradecmd.CodeFailed)
+	s.Run(upgradeCommand, upgradecmd.CodeFailed)
 	s.wantVotes(previous, 1)
 	if seen := stopTraffic(); seen.Failed > 0 {
 		t.Errorf("%d of %d requests have failed: %v", seen.Failed, seen.Sent, seen.FirstError)
@@ -95,10 +94,10 @@ func TestHandOverRunsDeferredCallsWhenTheOldProcessEnds(t *testing.T) {
 	t.Parallel()
 	for _, habits := range []string{"waits for workers", "removes its socket", "removes its socket,exits"} {
 		t.Run(habits, func(t *testing.T) {
-			s := start(t, "hands over,"+habits)
+			s := start(t, habits, "HAND_OVER=1")
 			oldPID := s.Processes()[0]
 
-			s.run(upgradeCommand, 0)
+			s.Run(upgradeCommand, 0)
 			s.AwaitLog(previous + " has saved")
 			s.Await("the old process has exited", func() bool {
 				_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", oldPID))
@@ -106,7 +105,7 @@ func TestHandOverRunsDeferredCallsWhenTheOldProcessEnds(t *testing.T) {
 			})
 
 			s.wantVotes(release, 0)
-			if status := s.run("status --strict", 0); strings.Contains(status, " cut") {
+			if status := s.Run("status --strict", 0); strings.Contains(status, " cut") {
 				t.Errorf("the status reports cut work: %s", status)
 			}
 		})
@@ -114,10 +113,9 @@ func TestHandOverRunsDeferredCallsWhenTheOldProcessEnds(t *testing.T) {
 }
 
 func TestFailedHandOverRunsNoDeferredCallsOfTheOldProcess(t *testing.T) {
-	s := start(t, "hands over", "CONFIRM_TIMEOUT=10s")
-	s.WriteFile(release+" is never ready", nil, 0o644)
+	s := start(t, "only saves", "HAND_OVER=1", "CONFIRM=10s", "NEVER_READY="+release)
 
-	s.begin(upgradeCommand)()
+	s.Begin(s.Operator(upgradeCommand))()
 	s.wantVotes(previous, 1)
 	if strings.Contains(s.ServerLog(), previous+" has saved") {
 		t.Error("the old process has run its deferred calls")
@@ -131,18 +129,18 @@ func TestCopyHasWhatDeferredCallsSave(t *testing.T) {
 	s.wantVotes(previous, 0)
 	s.vote()
 
-	s.run(upgradeCommand, 0)
+	s.Run(upgradeCommand, 0)
 	s.vote()
 
 	// The deferred save of the newer version must not overwrite the restored copy either.
-	s.begin("rollback --yes --restore-data")()
+	s.Begin(s.Operator("rollback --yes --restore-data"))()
 	s.wantVotes(previous, 1)
 }
 
 func TestSIGTERMDuringDeferredCallsStopsTheServer(t *testing.T) {
 	s := start(t, "waits for workers,waits for a file")
 	pid := s.Processes()[0]
-	wait := s.begin("restart --yes --watch=false")
+	wait := s.Begin(s.Operator("restart --yes --watch=false"))
 	s.AwaitLog("a deferred call waits")
 	wait()
 
@@ -160,7 +158,7 @@ func TestSIGTERMDuringDeferredCallsStopsTheServer(t *testing.T) {
 func TestUnfinishedDeferredCallsAreReported(t *testing.T) {
 	s := start(t, "waits for a file", "STOP_TIMEOUT=1s")
 
-	output := s.run(upgradeCommand, upgradecmd.CodeAlarm)
+	output := s.Run(upgradeCommand, upgradecmd.CodeAlarm)
 	if !strings.Contains(output, "the deferred calls of main have not finished") {
 		t.Errorf("the result does not name the cause: %s", output)
 	}
@@ -176,7 +174,7 @@ func TestCheckSaysIfDeferredCallsCannotRun(t *testing.T) {
 		"serves in a goroutine,has a Stop hook": false,
 	} {
 		t.Run(habits, func(t *testing.T) {
-			output := start(t, habits).run("check", 0)
+			output := start(t, habits).Run("check", 0)
 			if got := strings.Contains(output, "the deferred calls of main do not run"); got != wantWarning {
 				t.Errorf("warns = %v, want %v: %s", got, wantWarning, output)
 			}
@@ -186,6 +184,6 @@ func TestCheckSaysIfDeferredCallsCannotRun(t *testing.T) {
 
 func TestStopHookReplacesDeferredCalls(t *testing.T) {
 	s := start(t, "has a Stop hook")
-	s.run(upgradeCommand, 0)
+	s.Run(upgradeCommand, 0)
 	s.wantVotes(release, 0)
 }

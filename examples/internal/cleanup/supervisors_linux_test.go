@@ -3,12 +3,10 @@ package cleanup
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/machinetest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 )
 
 // By default, supervisord takes exit status 0 for an intended stop.
@@ -32,22 +30,8 @@ func TestDeferredExitUnderSupervisord(t *testing.T) {
 
 // With Restart=on-failure, systemd takes exit status 0 for an intended stop.
 func TestDeferredExitUnderSystemd(t *testing.T) {
-	const unit = `[Service]
-WorkingDirectory=/opt/app
-ExecStart=/opt/app/app
-Environment=ADDR=127.0.0.1:8080 HABITS=exits
-Restart=on-failure
-`
 	s := install(t, "exits")
-	s.WriteFile("app.service", []byte(unit), 0o644)
-	archive, err := os.ReadFile(filepath.Join(made, release+".zip"))
-	s.Must(err)
-	s.WriteFile("release.zip", archive, 0o644)
-
-	machine := systemdtest.Boot(t, map[string]string{"/opt/app": s.Dir})
-	machine.Must("cp /opt/app/app.service /run/systemd/system && systemctl daemon-reload && systemctl start app")
-	s.dial = machine.Dial
-	s.address = "127.0.0.1:8080"
+	machine := s.StartUnderSystemd("Restart=on-failure")
 	s.wantVotes(previous, 0)
 
 	for i, step := range []struct{ command, version string }{

@@ -26,7 +26,7 @@ func TestCutChildrenAreReported(t *testing.T) {
 				s.run(c.first)
 			}
 			for _, kind := range []string{"piped", "tied", "independent"} {
-				_, err := s.get("/job/" + kind)
+				_, err := s.Get("/job/" + kind)
 				s.Must(err)
 			}
 			s.run("check", "1 child process has a pipe to the server (piped")

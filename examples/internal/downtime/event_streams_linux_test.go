@@ -11,7 +11,7 @@ func TestShutdownEndsTheStreamsOfAnOldProcess(t *testing.T) {
 	finish := s.download("/events")
 	s.run(upgradeCommand)
 
-	s.Must(syscall.Kill(s.serves(release), syscall.SIGTERM))
+	s.Must(syscall.Kill(s.Serves(release), syscall.SIGTERM))
 	s.Await("all processes have exited", func() bool { return len(s.Processes()) == 0 })
 	s.Must(finish())
 }

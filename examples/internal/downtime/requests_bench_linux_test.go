@@ -16,7 +16,7 @@ func BenchmarkSilentRequest(b *testing.B) {
 			var failures int
 			for b.Loop() {
 				s := install(b)
-				s.launch()
+				s.Launch()
 				if silent {
 					s.requestReport(http.MethodGet)
 					done := time.AfterFunc(time.Minute, func() { _ = os.WriteFile(s.Path(previous+" has the report"), nil, 0o644) })
@@ -24,10 +24,10 @@ func BenchmarkSilentRequest(b *testing.B) {
 				}
 
 				stop := s.StartTraffic(func() error {
-					_, err := s.get("/page")
+					_, err := s.Get("/page")
 					return err
 				})
-				if _, code := s.Begin(s.Upgrade("--yes", made+"/"+release+".zip"))(); code != 0 {
+				if _, code := s.Begin(s.Upgrade("--yes", s.Release))(); code != 0 {
 					failures++
 				}
 				longest = max(longest, stop().LongestGap)
@@ -43,7 +43,7 @@ func BenchmarkShutdownBesideAStream(b *testing.B) {
 	var longest time.Duration
 	for b.Loop() {
 		s := install(b)
-		s.launch()
+		s.Launch()
 		s.download("/events")
 
 		began := time.Now()

@@ -109,9 +109,9 @@ func TestRestartWaitsForATransfer(t *testing.T) {
 			if c.env != nil { // its only drain must not come before the download counts as long
 				s.awaitWarning("long request is in progress")
 			}
-			wantNoFailure := s.keepRequesting("/page")
+			wantNoFailure := s.KeepRequesting("/page")
 
-			ends := s.begin(c.command)
+			ends := s.BeginRun(c.command)
 			s.awaitStatus("a long request is in progress: " + c.request)
 			s.Must(finish())
 			if out := ends(0); strings.Contains(out, "was cut") {
@@ -131,13 +131,13 @@ func (s app) awaitWarning(text string) {
 // The health route fails during the first phase of the drain, after the engine has looked for long requests.
 func TestDownloadBeginsDuringTheDrain(t *testing.T) {
 	s := start(t, "HEALTH=/lb")
-	ends := s.begin(upgradeCommand)
+	ends := s.BeginRun(upgradeCommand)
 	s.Await("the drain has begun", func() bool {
-		_, err := s.get("/lb")
+		_, err := s.Get("/lb")
 		return err != nil && strings.Contains(err.Error(), "draining")
 	})
 	finish := s.download("/download")
-	wantNoFailure := s.keepRequesting("/page")
+	wantNoFailure := s.KeepRequesting("/page")
 
 	s.awaitStatus("GET /download")
 	s.Must(finish())
@@ -161,9 +161,9 @@ func TestWaitForATransferEnds(t *testing.T) {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, c.env...)
 			finish := s.download("/download")
-			wantNoFailure := s.keepRequesting("/page")
+			wantNoFailure := s.KeepRequesting("/page")
 
-			ends := s.begin(c.command)
+			ends := s.BeginRun(c.command)
 			if c.resumes {
 				s.awaitStatus("GET /download")
 				s.awaitStatus("upgrade resume") // the log names the request before the run waits for it
@@ -202,7 +202,7 @@ func TestWhatADrainCanFinishIsNotAwaited(t *testing.T) {
 			if out := s.run(upgradeCommand); strings.Contains(out, "long request is in progress:") {
 				t.Errorf("the upgrade has waited: %s", out)
 			}
-			s.serves(release)
+			s.Serves(release)
 		})
 	}
 }
@@ -223,7 +223,7 @@ func TestRollbackDoesNotWaitForATransfer(t *testing.T) {
 // the test.
 func startWithClients(t *testing.T, env ...string) app {
 	s := start(t, slices.Concat(env, endlessDrain, []string{"MIN_HEALTHY=5s"})...)
-	s.attractClients(func() (string, error) { return s.get("/page") })
+	s.attractClients(func() (string, error) { return s.Get("/page") })
 	return s
 }
 
@@ -261,24 +261,24 @@ func TestRollbackAfterAHangDoesNotWait(t *testing.T) {
 	matrix := tiertest.NewMatrix(t, "in the trial")
 	matrix.Run("in the trial", func(t *testing.T) {
 		s := startWithClients(t)
-		s.set(release + " hangs")
-		s.begin(upgradeCommand)(upgradecmd.CodeFailed)
-		s.serves(previous)
+		s.Set(release + " hangs")
+		s.BeginRun(upgradeCommand)(upgradecmd.CodeFailed)
+		s.Serves(previous)
 	})
 	matrix.Run("in a hand-over", func(t *testing.T) {
 		s := startWithClients(t, "HAND_OVER=1", "HEALTH=/lb")
-		s.set(release + " hangs")
-		s.begin(upgradeCommand)(upgradecmd.CodeFailed)
-		s.serves(previous)
+		s.Set(release + " hangs")
+		s.BeginRun(upgradeCommand)(upgradecmd.CodeFailed)
+		s.Serves(previous)
 	})
 	for name, env := range map[string]string{"after the alarm": "HAND_OVER=", "with Release": "HAND_OVER=release"} {
 		matrix.Run(name, func(t *testing.T) {
 			s := startWithClients(t, env)
 			s.run(upgradeCommand)
-			s.set(release + " hangs")
+			s.Set(release + " hangs")
 			s.awaitStatus("canary=degraded")
 			s.run("rollback --yes --watch")
-			s.serves(previous)
+			s.Serves(previous)
 		})
 	}
 }

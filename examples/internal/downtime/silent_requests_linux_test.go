@@ -70,11 +70,11 @@ func TestRestartWaitsForASilentRequest(t *testing.T) {
 		matrix.Run(name, func(t *testing.T) {
 			s := d.start(t)
 			report := s.requestReport(http.MethodPost)
-			wantNoFailure := s.keepRequesting("/page")
+			wantNoFailure := s.KeepRequesting("/page")
 
-			ends := s.begin(d.command)
+			ends := s.BeginRun(d.command)
 			s.awaitStatus("a long request is in progress: POST /report")
-			s.set(previous + " has the report")
+			s.Set(previous + " has the report")
 			s.Must(<-report)
 			if out := ends(0); strings.Contains(out, "was cut") {
 				t.Errorf("the output reports trouble: %s", out)
@@ -91,7 +91,7 @@ func TestSilentReadIsAbortedAfterItsWait(t *testing.T) {
 		matrix.Run(name, func(t *testing.T) {
 			s := d.start(t, "BUSY_TIMEOUT=1s")
 			report := s.requestReport(http.MethodGet)
-			wantNoFailure := s.keepRequesting("/page")
+			wantNoFailure := s.KeepRequesting("/page")
 
 			s.run(d.command, "Work was cut", "1 with an HTTP request in flight")
 			if <-report == nil {
@@ -109,9 +109,9 @@ func TestSilentWriteFailsTheRestart(t *testing.T) {
 		matrix.Run(name, func(t *testing.T) {
 			s := d.start(t, "BUSY_TIMEOUT=1s")
 			report := s.requestReport(http.MethodPost)
-			wantNoFailure := s.keepRequesting("/page")
+			wantNoFailure := s.KeepRequesting("/page")
 
-			out := s.begin(d.command)(upgradecmd.CodeFailed, "could not drain", "POST /report", "CloseAfter", "HandOver")
+			out := s.BeginRun(d.command)(upgradecmd.CodeFailed, "could not drain", "POST /report", "CloseAfter", "HandOver")
 			if strings.Contains(out, "held up") || strings.Contains(out, "secret") {
 				t.Errorf("the output reports a pause, or has the query: %s", out)
 			}
@@ -135,18 +135,18 @@ func TestSilentWriteFailsTheRestart(t *testing.T) {
 func TestOverlappingLongPollsFinish(t *testing.T) {
 	s := start(t)
 	for range 3 {
-		s.Cleanup(s.keepRequesting("/poll"))
+		s.Cleanup(s.KeepRequesting("/poll"))
 		time.Sleep(time.Second) // staggers them
 	}
 	s.run(upgradeCommand)
-	s.serves(release)
+	s.Serves(release)
 }
 
 // The handlers that have begun to hang never return.
 func TestRestartUnderAnAlarmDoesNotWait(t *testing.T) {
 	s := startWithClients(t)
 	s.run(upgradeCommand)
-	unset := s.set(release + " hangs")
+	unset := s.Set(release + " hangs")
 	s.awaitStatus("canary=degraded")
 	unset()
 

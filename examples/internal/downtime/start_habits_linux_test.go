@@ -24,7 +24,7 @@ func TestStartAsRootLeavesUpgradesWorking(t *testing.T) {
 	for _, name := range []string{".", "app", "release.pub"} {
 		s.Must(os.Chown(s.Path(name), user, user))
 	}
-	s.launch()
+	s.Launch()
 	s.run(upgradeCommand)
 	s.Kill()
 
@@ -38,9 +38,9 @@ func TestStartAsRootLeavesUpgradesWorking(t *testing.T) {
 
 	server := s.Command(hosttest.Tool(t, "setpriv"), "--reuid=65534", "--regid=65534", "--clear-groups", "./app")
 	s.Start(server)
-	s.serves(release)
+	s.Serves(release)
 	s.run("rollback --yes")
-	s.serves(previous)
+	s.Serves(previous)
 }
 
 func TestCheckWarnsOfInputThatIsUsedUp(t *testing.T) {
@@ -58,7 +58,7 @@ func TestCheckWarnsOfInputThatIsUsedUp(t *testing.T) {
 			t.Parallel()
 			s := install(t)
 			s.Start(s.Command("sh", "-c", line))
-			s.serves(previous)
+			s.Serves(previous)
 
 			output := s.run("check", want)
 			if want == "" && strings.Contains(output, "only once") {

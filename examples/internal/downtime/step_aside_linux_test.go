@@ -7,14 +7,12 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -33,15 +31,15 @@ const (
 // unready until warm is called.
 func (s app) relapse() (ends func(code int, want ...string) string, warm func()) {
 	s.Helper()
-	old := s.serves(previous)
-	s.set(release + " turns cold")
-	ends = s.begin(upgradeCommand)
+	old := s.Serves(previous)
+	s.Set(release + " turns cold")
+	ends = s.BeginRun(upgradeCommand)
 
 	s.awaitStatus(relapsed)
-	if now := s.serves(previous); now != old {
+	if now := s.Serves(previous); now != old {
 		s.Errorf("process %d serves, want the old process %d", now, old)
 	}
-	return ends, s.set(release + " is cold")
+	return ends, s.Set(release + " is cold")
 }
 
 func TestReleaseThatIsReadyAgainIsKept(t *testing.T) {
@@ -51,14 +49,14 @@ func TestReleaseThatIsReadyAgainIsKept(t *testing.T) {
 
 	// Load balancers and the HTTP API reach the old process.
 	s.Await("the API names the process that serves", func() bool {
-		status, _ := s.get(httpapi.DefaultPrefix + "/system/upgrade/status?view=2")
+		status, _ := s.Get(httpapi.DefaultPrefix + "/system/upgrade/status?view=2")
 		return strings.Contains(status, "serves from its old process")
 	})
-	_, err := s.get("/lb")
+	_, err := s.Get("/lb")
 	s.Must(err)
 
 	// A stream that ends at Draining lasts until the release takes the clients again.
-	feed, err := http.Get(s.url("/feed"))
+	feed, err := http.Get(s.URL("/feed"))
 	s.Must(err)
 	defer feed.Body.Close()
 	lines := bufio.NewScanner(feed.Body)
@@ -68,24 +66,24 @@ func TestReleaseThatIsReadyAgainIsKept(t *testing.T) {
 		}
 	}
 
-	wantNoFailure := s.keepRequesting("/page")
+	wantNoFailure := s.KeepRequesting("/page")
 	warm()
 	for lines.Scan() {
 	}
 	ends(0)
-	s.serves(release)
+	s.Serves(release)
 	wantNoFailure()
 }
 
 // The hook fails for as long as the old process answers on the port.
 func TestReadyMayAskItsPortAfterARelapse(t *testing.T) {
 	s := start(t, handOver, longTrial)
-	s.set(release + " asks its port")
+	s.Set(release + " asks its port")
 	ends, warm := s.relapse()
 
 	warm()
 	ends(0)
-	s.serves(release)
+	s.Serves(release)
 }
 
 // pidOf returns the process that was the first to run version.
@@ -112,12 +110,12 @@ func TestEventsWhileAside(t *testing.T) {
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, handOver, longTrial, c.env)
-			old := s.serves(previous)
+			old := s.Serves(previous)
 			s.relapse()
 
 			c.event(s, s.pidOf(release))
 			s.awaitStatus("rolled back")
-			if now := s.serves(previous); now != old {
+			if now := s.Serves(previous); now != old {
 				t.Errorf("process %d serves, want the old process %d", now, old)
 			}
 		})
@@ -125,19 +123,19 @@ func TestEventsWhileAside(t *testing.T) {
 
 	// The release is not ready, but nothing else can serve.
 	for name, event := range map[string]func(s app, old int){
-		"the old process is unready": func(s app, _ int) { s.set(previous + " is cold") },
+		"the old process is unready": func(s app, _ int) { s.Set(previous + " is cold") },
 		"the old process freezes":    func(s app, old int) { s.Must(syscall.Kill(old, syscall.SIGSTOP)) },
 		"the old process crashes":    func(s app, old int) { s.Must(syscall.Kill(old, syscall.SIGKILL)) },
-		"NoWayBack":                  func(s app, _ int) { s.set(release + " migrates") },
+		"NoWayBack":                  func(s app, _ int) { s.Set(release + " migrates") },
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, handOver, longTrial, "CONFIRM=1h")
-			old := s.serves(previous)
+			old := s.Serves(previous)
 			s.relapse()
 
 			event(s, old)
 			s.AwaitLog("serves the clients again")
-			s.serves(release)
+			s.Serves(release)
 		})
 	}
 
@@ -146,7 +144,7 @@ func TestEventsWhileAside(t *testing.T) {
 		ends, warm := s.relapse()
 
 		s.Must(syscall.Kill(s.pidOf(release), syscall.SIGSTOP))
-		s.serves(previous)
+		s.Serves(previous)
 		warm()
 		s.Must(syscall.Kill(s.pidOf(release), syscall.SIGCONT))
 		ends(0)
@@ -175,21 +173,24 @@ func TestReleaseThatFailsTwoTriesIsRolledBack(t *testing.T) {
 				if clients == "with HTTP/2" {
 					s.useTLS(t)
 				}
-				s.launch()
+				s.Launch()
 
-				address := s.url("/page")
+				address := s.URL("/page")
 				if clients == "behind a proxy" {
 					address = s.startProxy() + "/page"
 				}
-				transport := &http.Transport{TLSClientConfig: s.tls.Clone(), ForceAttemptHTTP2: true}
-				audience := s.attractClients(func() (string, error) { return get(transport, address) })
+				transport := &http.Transport{TLSClientConfig: s.TLS.Clone(), ForceAttemptHTTP2: true}
+				client := http.Client{Timeout: patience, Transport: transport}
+				audience := s.attractClients(func() (string, error) {
+					return servertest.ReadResponse(client.Get(address))
+				})
 
-				s.set(release + " " + fault)
-				ends := s.begin(upgradeCommand)
+				s.Set(release + " " + fault)
+				ends := s.BeginRun(upgradeCommand)
 				s.Await("the clients are served again", audience.recovered.Load)
 				s.awaitStatus("serves from its old process")
 				ends(upgradecmd.CodeFailed, "in two tries")
-				s.serves(previous)
+				s.Serves(previous)
 			})
 		}
 	}
@@ -208,19 +209,19 @@ func (s app) startProxy() string {
 
 func TestReleaseThatPassesItsSecondTryIsKept(t *testing.T) {
 	s := startWithClients(t, handOver)
-	warm := s.set(release + " fails")
-	ends := s.begin(upgradeCommand)
+	warm := s.Set(release + " fails")
+	ends := s.BeginRun(upgradeCommand)
 
 	s.awaitStatus(suspected)
 	warm()
 	ends(0)
-	s.serves(release)
+	s.Serves(release)
 }
 
 // The release needs more failed requests than two tries would give it.
 func TestStillStartingKeepsTheClients(t *testing.T) {
 	s := startWithClients(t, handOver)
-	s.set(release + " learns from failures")
+	s.Set(release + " learns from failures")
 	s.run(upgradeCommand)
 
 	if strings.Contains(s.ServerLog(), "leaves the clients") {
@@ -233,16 +234,14 @@ func TestOldProcessOfTheOldestLibraryOnlyStandsBy(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := install(t, handOver, longTrial)
-	released, err := os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Oldest, "testdata/app/main.go"))
-	s.Must(err)
-	s.WriteFile("app", released, 0o755)
-	s.launch()
+	s.CopyFile("app", s.WithOldestLibrary(previous))
+	s.Launch()
 
-	wantNoFailure := s.keepRequesting("/ping")
-	s.set(release + " turns cold")
-	ends := s.begin(upgradeCommand)
+	wantNoFailure := s.KeepRequesting("/ping")
+	s.Set(release + " turns cold")
+	ends := s.BeginRun(upgradeCommand)
 	s.awaitStatus("the cache is cold")
-	s.serves(release)
+	s.Serves(release)
 
 	s.Must(os.Remove(s.Path(release + " is cold")))
 	ends(0)
@@ -269,30 +268,23 @@ func TestSteppingAsideUnderSystemd(t *testing.T) {
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := install(t)
-			archive, err := os.ReadFile(filepath.Join(made, release+".zip"))
-			s.Must(err)
-			s.WriteFile("release.zip", archive, 0o644)
-			s.WriteFile("app.service", []byte(handOverUnit), 0o644)
-
-			m := systemdtest.Boot(t, map[string]string{"/opt/app": s.Dir})
+			s := install(t, handOver, longTrial)
+			m := s.StartUnderSystemd(handOverUnit)
 			statusHas := func(text string) func() bool {
 				return func() bool {
 					out, _ := m.Run("cd /opt/app && ./app upgrade status")
-					return strings.Contains(strings.Join(strings.Fields(out), " "), text)
+					return strings.Contains(servertest.OneLine(out), text)
 				}
 			}
-			transport := &http.Transport{DialContext: m.Dial, DisableKeepAlives: true}
 			mainServes := func(version string) func() bool {
 				return func() bool {
-					answer, _ := get(transport, "http://127.0.0.1:8080/ping")
+					answer, _ := s.Get("/ping")
 					main := m.Must("systemctl show --property=MainPID --value app")
 					return strings.HasPrefix(answer, version) && strings.HasSuffix(answer, " "+main)
 				}
 			}
 
-			m.Must("cp /opt/app/app.service /run/systemd/system && systemctl daemon-reload && systemctl start app")
-			s.set(release + " turns cold")
+			s.Set(release + " turns cold")
 			m.Must("cd /opt/app && ./app upgrade stage --yes release.zip && ./app upgrade start --yes")
 			m.Await("the release has stepped aside", statusHas(relapsed))
 			m.Await("the old process serves", mainServes(previous))
@@ -304,12 +296,8 @@ func TestSteppingAsideUnderSystemd(t *testing.T) {
 	}
 }
 
-const handOverUnit = `[Service]
-Type=notify
+const handOverUnit = `Type=notify
 NotifyAccess=main
-WorkingDirectory=/opt/app
-ExecStart=/opt/app/app
-Environment=ADDR=127.0.0.1:8080 ` + handOver + " " + longTrial + `
 Restart=always
 TimeoutStartSec=40min
 OOMPolicy=continue

@@ -1,7 +1,6 @@
 package downtime
 
 import (
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,16 +35,16 @@ func TestOldProcessServesDuringTheWarmUp(t *testing.T) {
 			if c.first != "" {
 				s.run(c.first)
 			}
-			warm := s.set(c.next + " starts cold")
-			wantNoFailure := s.keepRequesting("/page")
+			warm := s.Set(c.next + " starts cold")
+			wantNoFailure := s.KeepRequesting("/page")
 
-			ends := s.begin(c.command)
+			ends := s.BeginRun(c.command)
 			s.awaitStatus(warmingUp)
 			s.awaitStatus(c.until)
 			s.run("status", "serving=1", "serves from its old process")
 			warm()
 			ends(0)
-			s.serves(c.next)
+			s.Serves(c.next)
 			wantNoFailure()
 		})
 	}
@@ -53,7 +52,7 @@ func TestOldProcessServesDuringTheWarmUp(t *testing.T) {
 
 func TestCancelledWarmUpIsNoOutage(t *testing.T) {
 	s := start(t, handOver, "CONFIRM=1h")
-	s.set(release + " is cold")
+	s.Set(release + " is cold")
 	s.run("stage --yes RELEASE")
 	s.run("start --yes")
 	s.awaitStatus(warmingUp)
@@ -73,10 +72,10 @@ func TestReleaseThatIsNeverReadyGetsNoClient(t *testing.T) {
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, handOver, c.env)
-			s.set(release + " is cold")
-			wantNoFailure := s.keepRequesting("/page")
+			s.Set(release + " is cold")
+			wantNoFailure := s.KeepRequesting("/page")
 
-			ends := s.Begin(s.Upgrade("--yes", filepath.Join(made, release+".zip")))
+			ends := s.Begin(s.Upgrade("--yes", s.Release))
 			if c.command != "" {
 				s.awaitStatus(warmingUp)
 				s.run(c.command)
@@ -84,7 +83,7 @@ func TestReleaseThatIsNeverReadyGetsNoClient(t *testing.T) {
 			if out, code := ends(); code == 0 {
 				t.Errorf("the upgrade has succeeded: %s", out)
 			}
-			s.serves(previous)
+			s.Serves(previous)
 			wantNoFailure()
 			s.run("status") // the commands reach a process again
 		})
@@ -96,24 +95,24 @@ func TestUnfitOldProcessPassesItsClientsOn(t *testing.T) {
 	t.Parallel()
 	matrix := tiertest.NewMatrix(t, "unready", "failing", "frozen")
 	for name, disturb := range map[string]func(s app, old int){
-		"unready": func(s app, _ int) { s.set(previous + " is cold") },
+		"unready": func(s app, _ int) { s.Set(previous + " is cold") },
 		"failing": func(s app, _ int) {
-			s.set(previous + " fails")
-			s.keepRequesting("/page")
+			s.Set(previous + " fails")
+			s.KeepRequesting("/page")
 		},
 		"frozen": func(s app, old int) { s.Must(syscall.Kill(old, syscall.SIGSTOP)) },
 		"killed": func(s app, old int) { s.Must(syscall.Kill(old, syscall.SIGKILL)) },
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, handOver, "CONFIRM=1h")
-			old := s.serves(previous)
-			s.set(release + " is cold")
+			old := s.Serves(previous)
+			s.Set(release + " is cold")
 			s.run("stage --yes RELEASE")
 			s.run("start --yes")
 			s.awaitStatus(warmingUp)
 
 			disturb(s, old)
-			s.serves(release)
+			s.Serves(release)
 		})
 	}
 }
@@ -127,10 +126,10 @@ func TestNewProcessAcceptsAtOnce(t *testing.T) {
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, c.env, "CONFIRM=1h")
-			s.set(release + " is cold")
+			s.Set(release + " is cold")
 			s.run("stage --yes RELEASE")
 			s.run("start --yes " + c.flags)
-			s.serves(release)
+			s.Serves(release)
 		})
 	}
 }
@@ -143,9 +142,9 @@ func TestReadyMayDependOnServing(t *testing.T) {
 	for _, state := range dependentHooks {
 		t.Run(state, func(t *testing.T) {
 			s := start(t, handOver)
-			s.set(release + " " + state)
+			s.Set(release + " " + state)
 			s.run(upgradeCommand)
-			s.serves(release)
+			s.Serves(release)
 		})
 	}
 }

@@ -1,9 +1,10 @@
 //go:build linux
 
-package main
+package habits
 
 import (
 	"cmp"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -23,6 +24,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"github.com/leaderlast/leaderlast/examples/internal/testapp/report"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -33,15 +35,15 @@ import (
 // release, and rolls back.
 type habitCase struct {
 	name    string
-	habit   string                     // value of HABIT; defaults to the name
-	setup   func(s *app)               // runs before the binary is installed
-	root    bool                       // start as root, with files owned by the user "nobody"
-	warns   string                     // the one check that warns
-	may     bool                       // that check may also pass
-	before  func(s *app)               // runs before the upgrade
-	between func(s *app, first answer) // runs between the upgrade and the bad release
-	then    func(s *app, all []answer) // checks the answers at first, after the upgrade and after the rollback
-	own     func(s *start)             // removes the values that differ between starts
+	habit   string                             // value of HABITS; defaults to the name
+	setup   func(s *app)                       // runs before the binary is installed
+	root    bool                               // start as root, with files owned by the user "nobody"
+	warns   string                             // the one check that warns
+	may     bool                               // that check may also pass
+	before  func(s *app)                       // runs before the upgrade
+	between func(s *app, first report.Process) // runs between the upgrade and the bad release
+	then    func(s *app, all []report.Process) // checks the answers at first, after the upgrade and after the rollback
+	own     func(s *report.Start)              // removes the values that differ between starts
 
 	// handOverError is set if two such servers cannot run at once. A hand-over must then fail harmlessly, with this
 	// text.
@@ -63,7 +65,7 @@ var lives = []habitCase{
 	{name: "reads a file in init"},
 	{name: "loads an env file", setup: setting("old"), before: setting("new"), then: values("old", "new", "new")},
 	{name: "counts in a variable",
-		then: func(s *app, all []answer) { values("I", "I")(s, all[:2]) },
+		then: func(s *app, all []report.Process) { values("I", "I")(s, all[:2]) },
 		own:  without("SETTING=")},
 	{name: "hides its arguments"},
 	{name: "changes its directory", setup: func(s *app) { s.write("data/notes", "") }},
@@ -76,7 +78,7 @@ var lives = []habitCase{
 	{name: "drops root", root: true, warns: "next-start"},
 	{name: "leaves the home of root", root: true, warns: "next-start",
 		setup: func(s *app) { s.home = s.TempDir(); s.Must(os.Chmod(s.home, 0o700)) },
-		own:   func(s *start) { s.Dir = "" }},
+		own:   func(s *report.Start) { s.Dir = "" }},
 
 	{name: "lies in a deep directory",
 		setup: func(s *app) { s.Dir = filepath.Join(s.Dir, strings.Repeat("deep/", 30)) }},
@@ -110,8 +112,8 @@ var lives = []habitCase{
 		s.write("app.sock", "")
 		s.Must(errors.Join(os.Remove(s.Addr), syscall.Mknod(s.Addr, syscall.S_IFSOCK|0o600, 0))) // as a crash leaves it
 	}},
-	{name: "has administrators", then: func(s *app, _ []answer) {
-		if a, err := s.get(s.Addr, "/bucket//a/../b"); a.Path != "/bucket//a/../b" {
+	{name: "has administrators", then: func(s *app, _ []report.Process) {
+		if a, err := s.get("/bucket//a/../b"); a.Path != "/bucket//a/../b" {
 			s.Errorf("its handler gets the path %q, %v", a.Path, err)
 		}
 	}},
@@ -131,14 +133,14 @@ var lives = []habitCase{
 
 	{name: "shuts down in Stop"},
 	{name: "shuts down when it drains"},
-	{name: "shuts down at SIGUSR1", then: func(s *app, all []answer) {
+	{name: "shuts down at SIGUSR1", then: func(s *app, all []report.Process) {
 		s.Must(syscall.Kill(all[2].PID, syscall.SIGUSR1))
 		s.Await("the server has ended", func() bool { return len(s.Processes()) == 0 })
 	}},
 
 	{name: "runs commands", warns: "restart-effects", may: true},
 	{name: "ends its worker in Stop", warns: "restart-effects"},
-	{name: "leaves its worker running", warns: "restart-effects", between: func(s *app, first answer) {
+	{name: "leaves its worker running", warns: "restart-effects", between: func(s *app, first report.Process) {
 		worker, _ := strconv.Atoi(first.Value)
 		s.Must(syscall.Kill(worker, syscall.SIGTERM))
 		s.Await("the next program has reaped it", func() bool { return !exists("/proc/" + first.Value) })
@@ -190,12 +192,12 @@ func (l habitCase) live(s *app) {
 		giveToNobody(s)
 	}
 	s.start(cmp.Or(l.habit, l.name))
-	all := []answer{serves(s, "1.0.0")}
+	all := []report.Process{serves(s, "1.0.0")}
 	if l.before != nil {
 		l.before(s)
 	}
 	if s.handOver && l.handOverError != "" {
-		if out := s.upgrade(upgradecmd.CodeFailed, "1.1.0.zip", "--yes"); !strings.Contains(out, l.handOverError) {
+		if out := s.upgrade(upgradecmd.CodeFailed, s.Release, "--yes"); !strings.Contains(out, l.handOverError) {
 			s.Errorf("want %q:\n%s", l.handOverError, out)
 		}
 		serves(s, "1.0.0")
@@ -208,7 +210,7 @@ func (l habitCase) live(s *app) {
 		refused(s, "dropped privileges")
 		flags = append(flags, "--skip-check", l.warns)
 	}
-	out := s.upgrade(0, append([]string{"1.1.0.zip"}, flags...)...)
+	out := s.upgrade(0, append([]string{s.Release}, flags...)...)
 	_, warned, _ := strings.Cut(out, "warning (app: ")
 	warned, _, _ = strings.Cut(warned, ")")
 	if warned != l.warns && !(l.may && warned == "") || strings.Contains(out, "warnings") {
@@ -220,7 +222,7 @@ func (l habitCase) live(s *app) {
 	if l.between != nil {
 		l.between(s, all[0])
 	}
-	out = s.upgrade(upgradecmd.CodeFailed, append([]string{"1.2.0.zip"}, flags...)...)
+	out = s.upgrade(upgradecmd.CodeFailed, append([]string{builds.Archive(s, bad)}, flags...)...)
 	if !strings.Contains(out, "PutBack") {
 		s.Errorf("a release that is no good:\n%s", out)
 	}
@@ -244,15 +246,15 @@ func TestPutBackByOperator(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newApp(t)
-	s.env = []string{"LONG_TRIAL=yes"}
+	s.env = []string{"MIN_HEALTHY=10m", "IMPATIENT="}
 	s.write("data/notes", "")
 	s.install()
 	s.start("changes its directory")
 	first := serves(s, "1.0.0")
-	s.upgrade(0, "stage", "1.1.0.zip")
+	s.upgrade(0, "stage", s.Release)
 	s.upgrade(0, "start")
-	var trial answer
-	s.Await("1.1.0 serves", func() bool { trial, _ = s.get(s.Addr, "/"); return trial.Version == "1.1.0" })
+	var trial report.Process
+	s.Await("1.1.0 serves", func() bool { trial, _ = s.get("/"); return trial.Version == "1.1.0" })
 	out := s.upgrade(upgradecmd.CodeRefused, "check")
 	if !regexp.MustCompile(`pass +restart-method(?s:.*)pass +restart-effects`).MatchString(out) {
 		t.Errorf("during the trial:\n%s", out)
@@ -270,9 +272,9 @@ func TestPutBackByOperator(t *testing.T) {
 	}
 }
 
-func serves(s *app, version string) answer {
+func serves(s *app, version string) report.Process {
 	s.Helper()
-	a, err := s.get(s.Addr, "/")
+	a, err := s.get("/")
 	if err != nil || a.Version != version {
 		s.Fatalf("%q serves, %v; want %s", a.Version, err, version)
 	}
@@ -285,7 +287,7 @@ func refused(s *app, reason string) {
 	if out := s.upgrade(upgradecmd.CodeRefused, "check"); !strings.Contains(out, reason) {
 		s.Errorf("want %q:\n%s", reason, out)
 	}
-	s.upgrade(upgradecmd.CodeRefused, "1.1.0.zip", "--yes")
+	s.upgrade(upgradecmd.CodeRefused, s.Release, "--yes")
 	serves(s, "1.0.0")
 }
 
@@ -299,8 +301,8 @@ func refusedWithout(file string) func(*app) {
 
 func setting(text string) func(*app) { return func(s *app) { s.write("setting", text) } }
 
-func values(want ...string) func(*app, []answer) {
-	return func(s *app, all []answer) {
+func values(want ...string) func(*app, []report.Process) {
+	return func(s *app, all []report.Process) {
 		for i, a := range all {
 			if a.Value != want[i] {
 				s.Errorf("program %d has the value %q, want %q", i+1, a.Value, want[i])
@@ -309,8 +311,8 @@ func values(want ...string) func(*app, []answer) {
 	}
 }
 
-func without(prefix string) func(*start) {
-	return func(s *start) {
+func without(prefix string) func(*report.Start) {
+	return func(s *report.Start) {
 		s.Env = slices.DeleteFunc(s.Env, func(entry string) bool { return strings.HasPrefix(entry, `"`+prefix) })
 	}
 }
@@ -337,7 +339,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func unixSocket(s *app) { s.network, s.Addr = "unix", s.Path("app.sock") }
+func unixSocket(s *app) { s.Network, s.Addr = "unix", s.Path("app.sock") }
 
 // ownPort gives the server a port that is free on all addresses: above the ports of other tests
 // and of the demos, and below those that the kernel assigns. Two habits call it, each with exec
@@ -359,9 +361,10 @@ func ownPort(s *app, parity int) {
 
 func portOf(s *app) string { return s.Addr[strings.LastIndexByte(s.Addr, ':'):] }
 
-func reachedElsewhere(want bool) func(*app, []answer) {
-	return func(s *app, _ []answer) {
-		if _, err := s.get("127.0.0.1"+portOf(s), "/"); (err == nil) != want {
+func reachedElsewhere(want bool) func(*app, []report.Process) {
+	return func(s *app, _ []report.Process) {
+		s.Addr = "127.0.0.1" + portOf(s)
+		if _, err := s.get("/"); (err == nil) != want {
 			s.Errorf("at another address: %v", err)
 		}
 	}
@@ -375,7 +378,7 @@ func certificate(s *app) {
 	s.Must(err)
 	s.write("cert.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]})))
 	s.write("key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
-	s.scheme = "https"
+	s.TLS = &tls.Config{InsecureSkipVerify: true}
 }
 
 func giveToNobody(s *app) {

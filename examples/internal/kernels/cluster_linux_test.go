@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 )
 
 // A member is one server of examples/internal/raftapp.
@@ -27,8 +28,9 @@ type replica struct {
 
 func (m member) replica() replica {
 	var r replica
-	if body, err := m.request(http.MethodGet, m.internal+"/replica", nil); err == nil {
-		m.Must(json.Unmarshal(body, &r))
+	client := http.Client{Timeout: m.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	if body, err := servertest.ReadResponse(client.Get("http://" + m.internal + "/replica")); err == nil {
+		m.Must(json.Unmarshal([]byte(body), &r))
 	}
 	return r
 }
@@ -73,7 +75,7 @@ func (w *writer) write() error {
 	w.sent++
 	key := fmt.Sprint("k", w.sent)
 	m := w.members[w.target]
-	if _, err := m.request(http.MethodPut, m.Addr+"/keys/"+key, nil); err != nil {
+	if _, err := m.Request(http.MethodPut, "/keys/"+key, nil); err != nil {
 		w.target = (w.target + 1) % len(w.members)
 		return err
 	}
@@ -99,7 +101,7 @@ func clusterUpgrade(t *testing.T, files releases) {
 	first.Await("the cluster accepts writes", func() bool { return len(client.keys()) >= 5 })
 	for _, m := range members {
 		m.Await(m.Label+" is ready", func() bool {
-			_, err := m.request(http.MethodGet, m.Addr+"/healthz", nil)
+			_, err := m.Get("/healthz")
 			return err == nil
 		})
 	}

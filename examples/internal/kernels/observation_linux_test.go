@@ -2,11 +2,11 @@ package kernels
 
 import (
 	"encoding/json"
-	"net/http"
 	"slices"
 	"syscall"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/examples/internal/testapp/report"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -31,11 +31,11 @@ func (s server) awaitWatched() {
 }
 
 // crash makes the observed server call log.Fatal, and waits until version serves in another process.
-func (s server) crash(version string) process {
+func (s server) crash(version string) report.Process {
 	s.Helper()
 	s.awaitWatched()
 	crashed := s.serves(newVersion)
-	if _, err := s.request(http.MethodGet, s.Addr+"/fatal", nil); err == nil {
+	if _, err := s.Get("/fatal"); err == nil {
 		s.Fatal("the server has survived log.Fatal")
 	}
 
@@ -85,7 +85,7 @@ func lateCrashes(t *testing.T, files releases) {
 
 // With a Readable hook, the third crash rolls the release back.
 func lateRollback(t *testing.T, files releases) {
-	s := startApp(t, files, "READABLE=1")
+	s := startApp(t, files, "READABLE=always")
 	s.upgrade()
 
 	for crashes := 1; crashes <= 2; crashes++ {
@@ -98,12 +98,12 @@ func lateRollback(t *testing.T, files releases) {
 
 func stopsByLibrary(t *testing.T, files releases)    { stopTenTimes(t, files, "") }
 func stopsByAskedToEnd(t *testing.T, files releases) { stopTenTimes(t, files, "asks") }
-func stopsByExit(t *testing.T, files releases)       { stopTenTimes(t, files, "exits") }
+func stopsByExit(t *testing.T, files releases)       { stopTenTimes(t, files, "0") }
 
 // stopTenTimes stops and starts a good release in its observation. It must stay stopped each time, and get no blame.
-// handler selects how the server reacts to SIGTERM: see handleSIGTERM in testdata/app.
+// handler selects how the server reacts to SIGTERM: see handleSignals in package testapp.
 func stopTenTimes(t *testing.T, files releases, handler string) {
-	s := startApp(t, files, "READABLE=1", "ON_SIGTERM="+handler)
+	s := startApp(t, files, "READABLE=always", "ON_TERM="+handler)
 	s.upgrade()
 	for range 10 {
 		s.awaitWatched()

@@ -26,7 +26,7 @@ const (
 // A moment is a point in an upgrade at which the power is cut.
 type moment struct {
 	name      string
-	event     string // where the server freezes; see reach in testdata/app. "" is the observation.
+	event     string // where the server freezes; see reach in package testapp. "" is the observation.
 	installed string // the version at the binary's path after the cut; "" if the last rename may not be durable yet
 	staged    bool   // the operator has yet to start the run
 	broken    bool   // the release exits in its trial
@@ -73,7 +73,7 @@ func TestPowerCuts(t *testing.T) {
 
 // server returns the same installation in both boots.
 func (m moment) server(t *testing.T) server {
-	s := newServer(t, guestReleases, standaloneProduct, "READABLE=1")
+	s := newServer(t, guestReleases, standaloneProduct, "READABLE=always")
 	s.Dir = "/srv/app"
 	s.Addr = "127.0.0.1:81"
 	if m.broken {

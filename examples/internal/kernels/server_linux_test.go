@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
-	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"testing"
@@ -15,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/examples/internal/testapp/report"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -33,7 +31,9 @@ type server struct {
 // newServer returns a server whose directory is still empty. Later entries of env override earlier ones.
 func newServer(t *testing.T, files releases, product string, env ...string) server {
 	s := server{Server: servertest.New(t), files: files, product: product}
-	s.Env = append([]string{"MIN_HEALTHY=1s"}, env...)
+
+	// An emulated processor can take many seconds for a start.
+	s.Env = append([]string{"MIN_HEALTHY=1s", "PROBE_TIMEOUT=2m", "RESTART_LEASE=2m", "FREEZES=1"}, env...)
 	s.Must(os.Chmod(s.Root, 0o755))
 	return s
 }
@@ -45,7 +45,7 @@ func (s server) install() {
 	s.Must(os.Chown(s.Dir, ordinaryUser, ordinaryUser))
 	for name, source := range map[string]string{
 		s.product:     s.files.binary(s.product, oldVersion),
-		"release.pub": s.files.key(),
+		"release.pub": s.files.key(s.product),
 		"release.zip": s.files.archive(s.product),
 	} {
 		s.WriteFile(name, s.read(source), 0o755)
@@ -149,38 +149,13 @@ func (s server) awaitResult() *api.Status {
 	})
 }
 
-// request returns the body of a successful response. It uses a new connection, since a restart closes idle ones.
-func (s server) request(method, url string, body io.Reader) ([]byte, error) {
-	request, err := http.NewRequestWithContext(s.Context(), method, "http://"+url, body)
-	if err != nil {
-		return nil, err
-	}
-	client := http.Client{Timeout: s.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	response, err := client.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s %s: %s", method, url, response.Status)
-	}
-	return io.ReadAll(response.Body)
-}
-
-// A process is what the standalone server reports about itself.
-type process struct {
-	Version      string
-	PID, UID     int
-	Capabilities uint64
-}
-
 // serves waits until version answers, and returns its process.
-func (s server) serves(version string) process {
+func (s server) serves(version string) report.Process {
 	s.Helper()
-	var p process
+	var p report.Process
 	s.Await(version+" serves", func() bool {
-		body, err := s.request(http.MethodGet, s.Addr+"/healthz", nil)
-		return err == nil && json.Unmarshal(body, &p) == nil && p.Version == version
+		body, err := s.Get("/process/ping")
+		return err == nil && json.Unmarshal([]byte(body), &p) == nil && p.Version == version
 	})
 	if p.UID != ordinaryUser {
 		s.Fatalf("the server runs as user %d, want %d", p.UID, ordinaryUser)
@@ -209,7 +184,7 @@ func (s server) checkInstalled(want string) {
 }
 
 // checkCapabilities wants fileCapabilities on the installed binary, and in the process p.
-func (s server) checkCapabilities(p process) {
+func (s server) checkCapabilities(p report.Process) {
 	s.Helper()
 	ofFile, err := capabilities.OfFile(s.Path(s.product))
 	s.Must(err)

@@ -23,7 +23,7 @@ func (s server) underLoad(action func()) {
 	var stops []func() servertest.Traffic
 	for range clients {
 		stops = append(stops, s.StartTraffic(func() error {
-			_, err := s.request(http.MethodGet, s.Addr+"/work", nil)
+			_, err := s.Get("/page")
 			answered.Add(1)
 			return err
 		}))
@@ -70,12 +70,12 @@ func handOver(t *testing.T, files releases) {
 	defer session.Close()
 	answer := make(chan string, 1)
 	go func() {
-		version, err := s.request(http.MethodPost, s.Addr+"/session", body)
+		version, err := s.Request(http.MethodPost, "/session", body)
 		if err != nil {
 			answer <- err.Error()
 			return
 		}
-		answer <- string(version)
+		answer <- version
 	}()
 	s.AwaitLog("a session has begun")
 

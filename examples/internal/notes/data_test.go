@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package notes
 
 import (
 	"encoding/json"
@@ -21,15 +21,15 @@ func TestCopyAfterLocalRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "")
-	s.install(s.Tool)
+	s.install(s.current("1.0.0"))
 	s.add()
 	s.describe("1.1.0", 2, "crashes")
-	s.ends(upgradecmd.CodeFailed, []string{"--yes", s.archive(s.Tool, 1)}, "restored from the copy", "later writes are in")
+	s.ends(upgradecmd.CodeFailed, []string{"--yes", s.archive(1)}, "restored from the copy", "later writes are in")
 	s.ends(0, []string{"history", "-o", "json"}, `"outcome": "replaced"`)
 	s.serves("1.0.0 1")
 
 	s.describe("1.2.0", 2, "")
-	s.ok("--yes", s.archive(s.Tool, 2))
+	s.ok("--yes", s.archive(2))
 	s.ends(0, []string{"rollback", "--yes", "--watch"}, "were changed by 1.2.0, and not checked")
 	s.ends(upgradecmd.CodeUsage, []string{"rollback", "--restore-data"}, "notes.db.saved.1.0.0.", "last written")
 	s.serves("1.0.0 cannot read them")
@@ -62,10 +62,10 @@ func TestRestoreOfDataIsNoCrash(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newOperator(t, "notes.db", "")
-			s.install(s.Tool)
+			s.install(s.current("1.0.0"))
 			s.add()
 			s.describe("1.1.0", 2, "")
-			s.ok("--yes", s.archive(s.Tool, 1))
+			s.ok("--yes", s.archive(1))
 			s.ok("rollback", "--yes", "--watch")
 			if watchdog := s.awaitWatchdog("1.0.0"); !watched {
 				s.Must(syscall.Kill(watchdog, syscall.SIGKILL))
@@ -93,10 +93,10 @@ func TestCopyCannotBeMade(t *testing.T) {
 	t.Parallel()
 	disk := hosttest.Mount(t, "none", "tmpfs", 0, "size=2m")
 	s := newOperator(t, disk, "check")
-	s.install(s.Tool)
+	s.install(s.current("1.0.0"))
 	s.add()
 	s.describe("1.1.0", 1, "")
-	upgrade := []string{"--yes", s.archive(s.Tool, 1)}
+	upgrade := []string{"--yes", s.archive(1)}
 	s.Must(os.WriteFile(filepath.Join(disk, "large"), make([]byte, 1<<20), 0o600))
 	s.ends(upgradecmd.CodeRefused, upgrade, "data-copy", "not enough free space for a copy")
 	s.Must(os.Remove(filepath.Join(disk, "large")))
@@ -114,10 +114,10 @@ func TestPutBackIsRefusedByTheData(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "check")
-	s.install(s.Tool)
+	s.install(s.current("1.0.0"))
 	s.add()
 	s.describe("1.1.0", 2, "")
-	s.ok("--yes", s.archive(s.Tool, 1))
+	s.ok("--yes", s.archive(1))
 	s.add()
 	s.Kill()
 	s.describe("1.1.0", 2, "hangs")

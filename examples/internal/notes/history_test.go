@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package notes
 
 import (
 	"fmt"
@@ -45,7 +45,7 @@ func TestHistories(t *testing.T) {
 			h := &history{operator: newOperator(t, data, hooks), Rand: rand.New(rand.NewPCG(seed, 0)),
 				schema: 1, schemas: map[string]int{"1.0.0": 1}, acknowledged: map[string]bool{}}
 			h.Must(os.Symlink("../disk.db", h.Path("link.db")))
-			h.install(h.Tool)
+			h.install(h.current("1.0.0"))
 			h.hold()
 			steps := []func(){h.upgrade, h.upgrade, h.upgrade, h.fail, h.fail, h.rollback, h.rollback, h.die,
 				h.unstage, h.commit, h.restore, h.Kill, h.restart, h.killedRestart}
@@ -114,7 +114,7 @@ func (h *history) release(flaw string) string {
 	}
 	h.schemas[versionOf(h.minor)] = h.schema
 	h.describe(versionOf(h.minor), h.schema, flaw)
-	return h.archive(h.Tool, h.minor)
+	return h.archive(h.minor)
 }
 
 func (h *history) upgrade() {
@@ -174,7 +174,7 @@ func (h *history) die() {
 	h.start()
 	screen, _ := h.run("rollback", "--yes", "--timeout", "1s")
 	h.follow(screen, "put-back")
-	if out, err := exec.Command("cmp", h.binary(), h.Path(".notes.previous")).CombinedOutput(); err == nil {
+	if out, err := exec.Command("cmp", h.binary(), h.Path(".app.previous")).CombinedOutput(); err == nil {
 		h.Fatalf("nothing was put back: %s", out)
 	}
 	h.describe(h.runs, h.schemas[h.runs], "")
@@ -223,7 +223,7 @@ func (h *history) commit() {
 func (h *history) backUp() {
 	h.Await("the backup is complete", func() bool {
 		h.Must(os.RemoveAll(h.Path("../backup")))
-		out, err := exec.Command("cp", "-a", h.Path("notes-upgrades"), h.Path("../backup")).CombinedOutput()
+		out, err := exec.Command("cp", "-a", h.Path("app-upgrades"), h.Path("../backup")).CombinedOutput()
 		if err != nil {
 			h.Logf("cp: %v: %s", err, out)
 		}
@@ -236,7 +236,7 @@ func (h *history) restore() {
 	if _, err := os.Stat(h.Path("../backup")); err == nil {
 		h.Kill()
 		h.Log("the backup is restored")
-		h.Must(os.RemoveAll(h.Path("notes-upgrades")))
-		h.Must(os.Rename(h.Path("../backup"), h.Path("notes-upgrades")))
+		h.Must(os.RemoveAll(h.Path("app-upgrades")))
+		h.Must(os.Rename(h.Path("../backup"), h.Path("app-upgrades")))
 	}
 }

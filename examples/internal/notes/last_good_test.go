@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package notes
 
 import (
 	"strings"
@@ -24,17 +24,17 @@ func TestLastGoodReleaseWithItsData(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "check format")
-	s.install(s.Tool)
+	s.install(s.current("1.0.0"))
 	first := s.add()
 
 	s.describe("1.1.0", 2, "")
-	s.ok("--yes", s.archive(s.Tool, 1))
+	s.ok("--yes", s.archive(1))
 	s.add()
 	s.crash()
 	s.Await("the alarm is raised", func() bool { return len(s.status().Alarms) > 0 })
 
 	s.describe("1.2.0", 3, "")
-	s.ok("--yes", s.archive(s.Tool, 2))
+	s.ok("--yes", s.archive(2))
 	s.ends(upgradecmd.CodeRefused, []string{"rollback", "--to", "1.0.0", "--yes", "--watch"}, "--to 1.0.0 --restore-data")
 	s.ok("rollback", "--to", "1.0.0", "--restore-data", "--yes", "--watch")
 	s.serves("1.0.0 " + first)

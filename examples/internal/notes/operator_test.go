@@ -1,61 +1,33 @@
 //go:build linux
 
-package main
+package notes
 
 import (
-	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	shellquote "github.com/kballard/go-shellquote"
 
-	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/examples/internal/apptest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// made is the directory of the binaries, their archives and the key.
-var made string
+var builds = apptest.NewBuilds()
 
-func TestMain(m *testing.M) {
-	proctest.Guard()
-	flag.Parse()
-	proctest.Overlap(6)
-	var err error
-	if made, err = os.MkdirTemp("", "notes-"); err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(made)
-	m.Run()
-}
-
-// currentBinary returns a binary built from the current source. It also runs the operator's commands.
-var currentBinary = sync.OnceValues(func() (string, error) {
-	path := filepath.Join(made, "tool")
-	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", path, ".")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return path, exec.Command(path, "upgrade", "keygen", "--no-password", "--out", filepath.Join(made, "release")).Run()
-})
+func TestMain(m *testing.M) { servertest.Main(m, 6, builds) }
 
 // An operator runs one installed server, without a supervisor.
 type operator struct {
-	*servertest.Server
+	apptest.App
 	hooks string
 	notes int // number of notes sent to the server
 }
@@ -63,56 +35,33 @@ type operator struct {
 // newOperator returns the operator of a server whose data are called data in its working directory.
 func newOperator(t *testing.T, data, hooks string) *operator {
 	hosttest.Tool(t, "sqlite3")
-	s := &operator{Server: servertest.New(t), hooks: hooks}
-	var err error
-	s.Tool, err = currentBinary()
-	s.Must(err)
-	s.Env = []string{"ADDR=" + s.Addr, "KEY=" + filepath.Join(made, "release.pub"),
-		"RELEASES=" + s.Path("../releases"), "DATA=" + data, "HOOKS=" + hooks}
+	s := &operator{App: apptest.New(t, builds, "NOTES=1", "DATA="+data, "HOOKS="+hooks), hooks: hooks}
+	s.Env = append(s.Env, "RELEASES="+s.Path("../releases"))
+	s.CopyFile("release.pub", builds.KeyFile(t))
 	return s
 }
 
-func (s *operator) binary() string { return s.Path("notes") }
+func (s *operator) binary() string { return s.Path("app") }
 
 func versionOf(minor int) string { return fmt.Sprintf("1.%d.0", minor) }
-
-// write copies a binary to path, and stamps it with a version.
-func (s *operator) write(path, binary string, minor int) {
-	text, err := os.ReadFile(binary)
-	s.Must(err)
-	s.WriteFile(path, bytes.Replace(text, []byte(stamp), fmt.Appendf(nil, "<version %-7s>", versionOf(minor)), 1), 0o755)
-}
 
 // describe configures the schema and the flaw of a version.
 func (s *operator) describe(version string, schema int, flaw string) {
 	hosttest.WriteFile(s, s.Path("../releases"), version, fmt.Sprint(schema, " ", flaw))
 }
 
-// install installs a binary as version 1.0.0, and starts it.
+// install installs a binary of version 1.0.0, and starts it.
 func (s *operator) install(binary string) {
-	s.write(s.binary(), binary, 0)
+	s.CopyFile("app", binary)
 	s.describe("1.0.0", 1, "")
 	s.start()
 }
 
-var packing sync.Mutex
+// current returns a binary of the given version with the current library.
+func (s *operator) current(version string) string { return builds.Binary(s, version) }
 
-// archive returns a signed release of a binary with the given minor version.
-func (s *operator) archive(source string, minor int) string {
-	packing.Lock()
-	defer packing.Unlock()
-	binary := source + "-" + versionOf(minor)
-	if _, err := os.Stat(binary + ".zip"); err != nil {
-		text, err := os.ReadFile(filepath.Join(made, "release.key"))
-		s.Must(err)
-		key, err := archive.ParsePrivateKey(string(text), "")
-		s.Must(err)
-		s.write(binary, source, minor)
-		s.Pack(binary+".zip", servertest.Release{Binary: binary, Keys: []archive.PrivateKey{key},
-			Manifest: archive.Manifest{Product: "notes", Version: versionOf(minor), Counter: uint64(minor + 1)}})
-	}
-	return binary + ".zip"
-}
+// archive returns the release with the given minor version.
+func (s *operator) archive(minor int) string { return builds.Archive(s, versionOf(minor)) }
 
 // start starts the server, and waits until it answers or has ended.
 func (s *operator) start() {
@@ -142,18 +91,12 @@ func (s *operator) answers() (yes bool) {
 
 // get returns the version that answers and its notes, which are nil if it cannot read them.
 func (s *operator) get(query string) (version string, notes []string, err error) {
-	client := http.Client{Timeout: s.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	res, err := client.Get("http://" + s.Addr + "/?" + query)
-	if err != nil {
-		return "", nil, err
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	words := strings.Fields(string(text))
-	if err != nil || len(words) == 0 {
-		return "", nil, fmt.Errorf("%q: %v", text, err)
-	}
-	if res.StatusCode != http.StatusOK {
+	text, err := s.Get("/?" + query)
+	words := strings.Fields(text)
+	switch {
+	case len(words) == 0:
+		return "", nil, fmt.Errorf("no answer: %v", err)
+	case err != nil:
 		return words[0], nil, nil
 	}
 	return words[0], words[1:], nil
@@ -197,7 +140,7 @@ func (s *operator) ends(code int, args []string, texts ...string) string {
 	s.Helper()
 	out, got := s.run(args...)
 	for _, text := range texts {
-		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+		if !strings.Contains(servertest.OneLine(out), text) {
 			s.Errorf("upgrade %v does not say %q", args, text)
 		}
 	}
@@ -261,7 +204,5 @@ func (s *operator) notesIn(path string) []string {
 			s.Must(os.WriteFile(copy+log, text, 0o600))
 		}
 	}
-	text, err := query(copy, "select * from notes")
-	s.Must(err)
-	return strings.Fields(text)
+	return strings.Fields(s.Expect(s.Command("sqlite3", "-bail", copy, "select * from notes"))(0))
 }

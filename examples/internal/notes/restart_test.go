@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package notes
 
 import (
 	"encoding/json"
@@ -19,7 +19,7 @@ import (
 // journal returns the fields of the server's journal, by name.
 func (s *operator) journal() map[string]json.RawMessage {
 	s.Helper()
-	text, err := os.ReadFile(s.Path(".notes.upgrade.json"))
+	text, err := os.ReadFile(s.Path(".app.upgrade.json"))
 	s.Must(err)
 
 	var fields map[string]json.RawMessage
@@ -36,7 +36,7 @@ func (s *operator) lastingState() string {
 		return text
 	}
 	record := filepath.Join(s.TempDir(), "record.json") // the server has locked the original
-	s.WriteFile(record, read("notes-upgrades/record.json"), 0o600)
+	s.WriteFile(record, read("app-upgrades/record.json"), 0o600)
 	store, err := tracking.NewFile(record)
 	s.Must(err)
 	defer store.Close()
@@ -51,7 +51,7 @@ func (s *operator) lastingState() string {
 	delete(journal, "bake") // the observation names the current process
 	state := fmt.Sprintf("%s\n%s%s", text, s.ok("history", "-o", "json"), journal)
 	copies, _ := filepath.Glob(s.Path("notes.db.*"))
-	for _, name := range append(copies, ".notes.previous") {
+	for _, name := range append(copies, ".app.previous") {
 		state += fmt.Sprintln(name, archive.DigestOf(read(name)))
 	}
 	return state
@@ -61,10 +61,10 @@ func TestRestartKeepsTheRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "check format")
-	s.install(s.Tool)
+	s.install(s.current("1.0.0"))
 	s.add()
 	s.describe("1.1.0", 2, "")
-	s.ok("--yes", s.archive(s.Tool, 1))
+	s.ok("--yes", s.archive(1))
 	s.add()
 	s.Await("the journal has the end of the run", func() bool { return s.journal()["ended"] != nil })
 	before := s.lastingState()

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/linktest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )

@@ -3,34 +3,26 @@
 package recipes
 
 import (
-	"flag"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"sync"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/linktest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/examples/internal/apptest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 )
 
-var (
-	made string // the directory of the binaries, their archives and the key
-	tool string // the binary that runs the operator's commands; set by build
+// builds has the test server with the examples, and with the file that calls them.
+var builds = apptest.NewBuilds(
+	"testdata/recipes.go",
+	"../../../upgrade/daemon/example_framework_test.go",
+	"../../../upgrade/daemon/example_tcp_test.go",
+	"../../../upgrade/daemon/example_udp_test.go",
+	"../../../upgrade/daemon/example_worker_test.go",
+	"../../../upgrade/httpserver/example_flags_test.go",
+	"../../../upgrade/httpserver/example_listeners_test.go",
+	"../../../upgrade/httpserver/example_logger_test.go",
 )
 
-func TestMain(m *testing.M) {
-	proctest.Guard()
-	flag.Parse()
-	proctest.Overlap(4)
-	var err error
-	if made, err = os.MkdirTemp("", "recipes-"); err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(made)
-	m.Run()
-}
+func TestMain(m *testing.M) { servertest.Main(m, 4, builds) }
 
 // The releases, by their flaws.
 const (
@@ -40,27 +32,9 @@ const (
 	neverReady = "1.4.0"
 )
 
-var build = sync.OnceValues(func() (*linktest.Binary, error) {
-	overlay, err := overlayExamples(made)
-	if err != nil {
-		return nil, err
-	}
-	env := []string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " " + overlay}
-	binary, err := linktest.Link("./"+appDir, env, "main.version", "main.flaw")
-	if err != nil {
-		return nil, err
-	}
-	var releases []map[string]string
-	for _, r := range [][2]string{{good, ""}, {crashes, "crashes"}, {fails, "fails"}, {neverReady, "never ready"}} {
-		releases = append(releases, map[string]string{"main.version": r[0], "main.flaw": r[1]})
-	}
-	tool, err = binary.Releases(made, "app", releases...)
-	return binary, err
-})
-
 // An app is version 1.0.0 of one recipe, without a supervisor.
 type app struct {
-	*servertest.Server
+	apptest.App
 	cmd *exec.Cmd // the command that started the server
 }
 
@@ -75,13 +49,8 @@ func install(t *testing.T, recipe string, env ...string) *app {
 		t.Skip("links a program, and upgrades it")
 	}
 	t.Parallel()
-	s := &app{Server: servertest.New(t)}
-	binary, err := build()
-	s.Must(err)
-	s.Tool, s.Env = tool, append(env, "RECIPE="+recipe, "ADDR="+s.Addr)
-	s.Must(binary.Write(s.Path("app"), map[string]string{"main.version": "1.0.0"}))
-	s.Must(os.Symlink(filepath.Join(made, "release.pub"), s.Path("release.pub")))
-	return s
+	settings := []string{"RECIPE=" + recipe, "PANICS=" + crashes, "BROKEN=" + fails, "NEVER_READY=" + neverReady}
+	return &app{App: apptest.Install(t, builds, append(settings, env...)...)}
 }
 
 func (s *app) serve() {
@@ -93,17 +62,17 @@ func (s *app) serve() {
 // upgradeUntil begins an upgrade to a release, and returns when the server has logged line. It pauses
 // there until finish is called, which wants the upgrade to end with code and returns its output.
 func (s *app) upgradeUntil(release, line string) (finish func(code int) string) {
-	s.Must(os.WriteFile(s.Path(line), nil, 0o600))
+	resume := s.Set(line)
 	wait := s.upgrade(release)
 	s.AwaitLog(line)
 	return func(code int) string {
 		s.Helper()
-		s.Must(os.Remove(s.Path(line)))
+		resume()
 		return wait(code)
 	}
 }
 
 // upgrade begins an upgrade to a release.
 func (s *app) upgrade(version string) (wait func(code int) string) {
-	return s.Expect(s.Upgrade(filepath.Join(made, version+".zip")))
+	return s.Expect(s.Upgrade(builds.Archive(s, version)))
 }

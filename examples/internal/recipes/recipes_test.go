@@ -191,7 +191,7 @@ func TestSIGTERM(t *testing.T) {
 	for _, recipe := range []string{"udp", "framework"} {
 		t.Run(recipe, func(t *testing.T) {
 			s := start(t, recipe, "MIN_HEALTHY=10m")
-			s.Expect(s.Upgrade("stage", made+"/"+good+".zip"))(0)
+			s.Expect(s.Upgrade("stage", s.Release))(0)
 			s.Expect(s.Upgrade("start"))(0)
 			s.AwaitLog("serving: version=" + good)
 			s.Must(s.Terminate())
@@ -239,7 +239,7 @@ func TestTwoListeners(t *testing.T) {
 		}
 		return err
 	})
-	s.Expect(s.Command(s.Tool, "--debug", "upgrade", made+"/"+good+".zip"))(0)
+	s.Expect(s.Command(s.Tool, "--debug", "upgrade", s.Release))(0)
 	s.Expect(s.Command(s.Tool, "--debug", "upgrade", "status", "--nosuch"))(upgradecmd.CodeUsage)
 	s.ask("framework")(good)
 	stopPlain()

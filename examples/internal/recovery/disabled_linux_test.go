@@ -44,8 +44,8 @@ func TestServesWithoutUpgrades(t *testing.T) {
 		cmd := s.unprivileged()
 		s.chmod(".", 0o555)
 		s.Start(cmd)
-		s.serves(previous)
-		s.prints("--yes RELEASE", upgradecmd.CodeUnknown, disabled)
+		s.Serves(previous)
+		s.Run("--yes RELEASE", upgradecmd.CodeUnknown, disabled)
 		logsOnce(s)
 	})
 	for name, c := range map[string][2]string{
@@ -55,18 +55,18 @@ func TestServesWithoutUpgrades(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := install(t, "APP_FEED=feed")
 			s.startAfter(c[0])
-			s.prints("status", 0, "Upgrades are disabled", c[1])
-			if out := s.prints("status -o json", 0, `"upgrades_disabled"`); strings.Contains(out, `"stage"`) {
+			s.Run("status", 0, "Upgrades are disabled", c[1])
+			if out := s.Run("status -o json", 0, `"upgrades_disabled"`); strings.Contains(out, `"stage"`) {
 				t.Errorf("the status offers to stage: %s", out)
 			}
 			if name == "variable" { // a packaged server checks its restart instead
-				s.prints("check", 0, "restart --installed")
-				s.prints("check RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
+				s.Run("check", 0, "restart --installed")
+				s.Run("check RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
 			} else {
-				s.prints("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1], "1 fail")
+				s.Run("check", upgradecmd.CodeRefused, "Upgrades are disabled", c[1], "1 fail")
 			}
-			s.prints("stage --yes RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
-			s.prints("available", upgradecmd.CodeRefused, disabled, c[1])
+			s.Run("stage --yes RELEASE", upgradecmd.CodeRefused, "Upgrades are disabled", c[1])
+			s.Run("available", upgradecmd.CodeRefused, disabled, c[1])
 			logsOnce(s)
 		})
 	}
@@ -103,15 +103,15 @@ func TestDisabledOnTrialRollsBack(t *testing.T) {
 		matrix.Run(name, func(t *testing.T) {
 			s := install(t, "UNWATCHED="+both)
 			s.Start(s.unprivileged())
-			s.serves(previous)
-			reached, resume := s.pauseAt(release + " boots")
+			s.Serves(previous)
+			reached, resume := s.PauseAt(release + " boots")
 			s.beginUpgrade()
 			reached(1)
 			disable(s)
 			resume()
 			s.AwaitLog("was rolled back to this one")
 			s.AwaitLog("could not be upgraded again")
-			s.serves(previous)
+			s.Serves(previous)
 		})
 	}
 }
@@ -123,14 +123,14 @@ func TestVariableLeavesTrialsAndRollbacks(t *testing.T) {
 	s.Env = append(s.Env, "APP_NO_UPGRADE=yes")
 	s.Start(s.Command(s.Path("app")))
 	s.awaitStatus(`"finished"`)
-	s.prints("rollback --yes --watch", 0)
-	s.serves(previous)
+	s.Run("rollback --yes --watch", 0)
+	s.Serves(previous)
 }
 
 func TestRollbackWithoutAKey(t *testing.T) {
 	s := start(t)
-	s.prints("--yes RELEASE", 0)
+	s.Run("--yes RELEASE", 0)
 	s.Must(os.Remove(s.Path("release.pub")))
-	s.prints("rollback --yes --watch", 0)
-	s.serves(previous)
+	s.Run("rollback --yes --watch", 0)
+	s.Serves(previous)
 }

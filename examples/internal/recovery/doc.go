@@ -1,3 +1,3 @@
-// Package recovery has the tests behind docs/reference/recovery.md. They upgrade the server in testdata, and disturb
-// whatever recovers it: through its terminal, signals, resources and files.
+// Package recovery has the tests behind docs/reference/recovery.md. They upgrade the server of package testapp, and
+// disturb whatever recovers it: through its terminal, signals, resources and files.
 package recovery

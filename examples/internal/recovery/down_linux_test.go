@@ -3,7 +3,6 @@ package recovery
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,7 +10,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/machinetest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -42,7 +40,7 @@ func TestCommandEndsWhenTheServerStaysDown(t *testing.T) {
 		s := start(t)
 		s.breakStarts()
 		s.Tool = s.Path("app") // the command itself is then a process of the server's binary
-		out := s.prints("--yes RELEASE", upgradecmd.CodeNeedsHands, reasons.ServerDown, previous+lastWords)
+		out := s.Run("--yes RELEASE", upgradecmd.CodeNeedsHands, reasons.ServerDown, previous+lastWords)
 		if _, advice, _ := strings.Cut(out, reasons.ServerDown); strings.Contains(advice, "put-back") {
 			t.Errorf("the watchdog has already rolled back, but the advice is: %s", advice)
 		}
@@ -50,30 +48,30 @@ func TestCommandEndsWhenTheServerStaysDown(t *testing.T) {
 	matrix.Run("restart", func(t *testing.T) {
 		s := start(t)
 		s.breakStarts()
-		s.prints(restart, upgradecmd.CodeNeedsHands, reasons.ServerDown, previous+lastWords)
+		s.Run(restart, upgradecmd.CodeNeedsHands, reasons.ServerDown, previous+lastWords)
 	})
 	matrix.Run("rollback", func(t *testing.T) {
 		s := start(t)
-		s.prints("--yes RELEASE", 0)
+		s.Run("--yes RELEASE", 0)
 		s.breakStarts()
-		s.prints("rollback --yes --watch", upgradecmd.CodeNeedsHands, reasons.ServerDown, lastWords)
+		s.Run("rollback --yes --watch", upgradecmd.CodeNeedsHands, reasons.ServerDown, lastWords)
 	})
 	matrix.Run("the release stays installed", func(t *testing.T) {
 		s := start(t, "UNWATCHED="+both)
 		s.breakStarts()
-		s.prints("--yes RELEASE", upgradecmd.CodeNeedsHands, release+lastWords, "upgrade put-back")
+		s.Run("--yes RELEASE", upgradecmd.CodeNeedsHands, release+lastWords, "upgrade put-back")
 	})
 	matrix.Run("a script gives up", func(t *testing.T) {
 		s := install(t, "UNWATCHED="+both)
 		s.Start(s.Command("sh", "-c", "./app; ./app; exit 1"))
-		s.serves(previous)
+		s.Serves(previous)
 		s.breakStarts()
-		s.prints("--yes RELEASE", upgradecmd.CodeNeedsHands, reasons.ServerDown)
+		s.Run("--yes RELEASE", upgradecmd.CodeNeedsHands, reasons.ServerDown)
 	})
 	matrix.Run("supervisord gives up", func(t *testing.T) {
 		s := underSupervisord(t, 3)
 		s.breakStarts()
-		s.prints("--yes RELEASE", upgradecmd.CodeNeedsHands, reasons.ServerDown, "check the server's log")
+		s.Run("--yes RELEASE", upgradecmd.CodeNeedsHands, reasons.ServerDown, "check the server's log")
 	})
 }
 
@@ -83,8 +81,8 @@ func TestCommandWaitsForASlowServer(t *testing.T) {
 
 	t.Run("a good release migrates", func(t *testing.T) {
 		s := start(t, "UNWATCHED="+both)
-		_, resume := s.pauseAt(release + " initializes")
-		deploy := s.Expect(s.Upgrade("--yes", filepath.Join(made, release+".zip")))
+		_, resume := s.PauseAt(release + " initializes")
+		deploy := s.Expect(s.Upgrade("--yes", s.Release))
 		s.AwaitLog(release + " initializes")
 		s.outlastWait()
 		resume()
@@ -92,8 +90,8 @@ func TestCommandWaitsForASlowServer(t *testing.T) {
 	})
 	t.Run("the watchdog is frozen", func(t *testing.T) {
 		s := start(t)
-		reached, _ := s.pauseAt(release + lastWords)
-		deploy := s.Expect(s.Upgrade("--yes", filepath.Join(made, release+".zip")))
+		reached, _ := s.PauseAt(release + lastWords)
+		deploy := s.Expect(s.Upgrade("--yes", s.Release))
 		server := reached(1)
 		watchdogs := s.Processes()
 		s.signal(syscall.SIGSTOP, watchdogs...)
@@ -107,14 +105,14 @@ func TestCommandWaitsForASlowServer(t *testing.T) {
 	t.Run("a script pauses", func(t *testing.T) {
 		s := install(t, "UNWATCHED="+both)
 		s.Start(s.Command("sh", "-c", "./app; sleep 40; rm ./*boots; exec ./app"))
-		s.serves(previous)
+		s.Serves(previous)
 		s.breakStarts()
-		s.prints("--yes RELEASE", 0, stillWaits, release+lastWords)
+		s.Run("--yes RELEASE", 0, stillWaits, release+lastWords)
 	})
 	t.Run("supervisord retries", func(t *testing.T) {
 		s := underSupervisord(t, 100)
 		s.breakStarts()
-		s.prints("--yes RELEASE"+outlasts, upgradecmd.CodeTimeout)
+		s.Run("--yes RELEASE"+outlasts, upgradecmd.CodeTimeout)
 	})
 	t.Run("runit", func(t *testing.T) {
 		machinetest.Needs(t, "runsv", "runit")
@@ -122,9 +120,9 @@ func TestCommandWaitsForASlowServer(t *testing.T) {
 		s.WriteFile("service/run", []byte("#!/bin/sh\ncd .. && exec ./app\n"), 0o755)
 		s.WriteFile("service/finish", []byte("#!/bin/sh\nexec sleep 60\n"), 0o755)
 		s.Start(s.Command("runsv", "service"))
-		s.serves(previous)
+		s.Serves(previous)
 		s.breakStarts()
-		s.prints("--yes RELEASE"+outlasts, upgradecmd.CodeTimeout, "runsv "+stillWaits)
+		s.Run("--yes RELEASE"+outlasts, upgradecmd.CodeTimeout, "runsv "+stillWaits)
 	})
 }
 
@@ -145,12 +143,12 @@ func TestCommandWithoutAccessToTheServer(t *testing.T) {
 			// The servers of other tests must not have the same name.
 			s.Must(os.Rename(s.Path("app"), s.Path(name)))
 			s.Start(s.Command("./" + name))
-			s.serves(previous)
+			s.Serves(previous)
 			s.breakStarts()
 			s.WriteFile(previous+lastWords, []byte(c.previousStart), 0o644)
 
-			archive := filepath.Join(made, release+".zip")
-			args := []string{"--bounding-set=-sys_ptrace", tool, "upgrade", "--yes", archive}
+			archive := s.Release
+			args := []string{"--bounding-set=-sys_ptrace", s.Tool, "upgrade", "--yes", archive}
 			s.Expect(s.Command("setpriv", append(args, strings.Fields(outlasts)...)...))(c.code)
 		})
 	}
@@ -161,7 +159,7 @@ func TestCommandWithoutAccessToTheServer(t *testing.T) {
 func (s app) outlastWait() {
 	other := newApp(s.TB.(*testing.T))
 	other.startAfter("true")
-	reached, _ := other.pauseAt(previous + " stops")
+	reached, _ := other.PauseAt(previous + " stops")
 	watch := other.Expect(other.Upgrade(strings.Fields(restart)...))
 	reached(1)
 	other.signal(syscall.SIGKILL, other.Processes()...)
@@ -176,7 +174,7 @@ func underSupervisord(t *testing.T, retries int) app {
 		"[program:app]\ncommand=%[1]s/app\nautorestart=true\nstartsecs=5\nstartretries=%d\n", s.Dir, retries)
 	s.WriteFile("supervisord.conf", []byte(config), 0o644)
 	s.Start(s.Command("supervisord", "-c", s.Path("supervisord.conf")))
-	s.serves(previous)
+	s.Serves(previous)
 	return s
 }
 
@@ -195,15 +193,7 @@ func TestCommandFollowsSystemd(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := install(t)
-			unit := "[Service]\nWorkingDirectory=/opt/app\nExecStart=/opt/app/app\n" +
-				"Environment=ADDR=127.0.0.1:8080 MIN_HEALTHY=100ms\n" + c.settings + "\n"
-			s.WriteFile("app.service", []byte(unit), 0o644)
-			archive, err := os.ReadFile(filepath.Join(made, release+".zip"))
-			s.Must(err)
-			s.WriteFile("release.zip", archive, 0o644)
-
-			m := systemdtest.Boot(t, map[string]string{"/opt/app": s.Dir})
-			m.Must("cp /opt/app/app.service /run/systemd/system && systemctl daemon-reload && systemctl start app")
+			m := s.StartUnderSystemd(c.settings)
 			m.Await("the server answers", func() bool {
 				_, err := m.Run("cd /opt/app && ./app upgrade status")
 				return err == nil

@@ -70,8 +70,8 @@ func (m machine) upgrade(t *testing.T, env ...string) observedApp {
 	}
 
 	s.start()
-	s.serves(previous)
-	s.prints("--yes RELEASE", 0)
+	s.Serves(previous)
+	s.Run("--yes RELEASE", 0)
 	return s
 }
 
@@ -83,7 +83,7 @@ func (s observedApp) start() {
 // watched waits until an exit of the release counts, and returns its process. A witness cannot note that exit.
 func (s observedApp) watched() (pid int) {
 	s.Helper()
-	pid = s.serves(release)
+	pid = s.Serves(release)
 	s.Await("the release is observed", func() bool {
 		o, processes := s.observation(), s.Processes()
 		hasChild := slices.Contains(processes, o.Watcher+o.Witness)
@@ -119,19 +119,19 @@ func TestCrashesCountWithoutAnExitStatus(t *testing.T) {
 			s := m.upgrade(t)
 			s.crash()
 			s.watched()
-			s.prints("status --exit-code", 0)
+			s.Run("status --exit-code", 0)
 
 			s.crash()
 			s.awaitStatus("has crashed 2 times")
-			s.prints("status --exit-code", upgradecmd.CodeAlarm)
+			s.Run("status --exit-code", upgradecmd.CodeAlarm)
 
 			s.crash()
-			s.serves(previous)
+			s.Serves(previous)
 			if !s.supervised { // the watchdog sometimes reads the status before the server is reaped
 				return
 			}
 			s.awaitStatus("(3 exits had an unknown cause; if an exit is intended, the application must call AskedToEnd")
-			s.prints("--yes RELEASE", 0)
+			s.Run("--yes RELEASE", 0)
 		})
 	}
 }
@@ -180,7 +180,7 @@ func TestStopInABakeTimeIsNoCrash(t *testing.T) {
 	s.staysStopped()
 
 	s.start()
-	if s.serves(release); s.observation().Crashes > 0 {
+	if s.Serves(release); s.observation().Crashes > 0 {
 		t.Error("the stop was taken for a crash")
 	}
 }
@@ -190,7 +190,7 @@ func TestStopBeforeBootIsNoCrash(t *testing.T) {
 	matrix := tiertest.NewMatrix(t, "bake time")
 	matrix.Run("trial", func(t *testing.T) {
 		s := start(t, longTrial, "ON_TERM_EARLY=1")
-		reached, _ := s.pauseAt(release + " reads its settings")
+		reached, _ := s.PauseAt(release + " reads its settings")
 		s.beginUpgrade()
 		s.signal(syscall.SIGTERM, reached(1))
 		s.staysStopped()
@@ -200,7 +200,7 @@ func TestStopBeforeBootIsNoCrash(t *testing.T) {
 		s.baking()
 		s.Stop()
 
-		reached, resume := s.pauseAt(release + " reads its settings")
+		reached, resume := s.PauseAt(release + " reads its settings")
 		for n := 1; n <= 3; n++ {
 			s.Start(s.Command("./app"))
 			s.signal(syscall.SIGTERM, reached(n))
@@ -209,7 +209,7 @@ func TestStopBeforeBootIsNoCrash(t *testing.T) {
 
 		resume()
 		s.Start(s.Command("./app"))
-		s.Await("the server answers", func() bool { return s.get("/healthz") != "" })
+		s.Await("the server answers", func() bool { return s.get("/ping") != "" })
 		if crashes := s.observation().Crashes; crashes > 0 {
 			t.Errorf("%d stops were taken for crashes", crashes)
 		}
@@ -219,7 +219,7 @@ func TestStopBeforeBootIsNoCrash(t *testing.T) {
 // The application is still shutting down when its release is accepted.
 func TestStopOutlastsTheTrial(t *testing.T) {
 	s := start(t, "OWN_SIGNALS="+release)
-	reached, resume := s.pauseAt(release + " boots")
+	reached, resume := s.PauseAt(release + " boots")
 	s.beginUpgrade()
 	pid := reached(1)
 	s.signal(syscall.SIGTERM, pid)
@@ -251,12 +251,12 @@ func TestPowerCutIsNoCrash(t *testing.T) {
 func TestSignalToAnOldProcessHidesNoCrash(t *testing.T) {
 	s := machines()["6.1"].upgrade(t, "HAND_OVER="+both, "LINGER=10m")
 	old := s.watched()
-	session, err := http.Get("http://" + s.Addr + "/session")
+	session, err := http.Get("http://" + s.Addr + "/stream")
 	s.Must(err)
 	defer session.Body.Close()
 
-	s.prints(restart, 0)
-	s.servesInPlaceOf(release, old)
+	s.Run(restart, 0)
+	s.ServesInPlaceOf(release, old)
 	s.signal(syscall.SIGTERM, old)
 	s.AwaitExit(old)
 
@@ -273,9 +273,9 @@ func TestExitInATrial(t *testing.T) {
 		s := start(t, longTrial)
 		pid := s.onTrial()
 		s.fault("exit0")
-		s.servesInPlaceOf(release, pid)
+		s.ServesInPlaceOf(release, pid)
 
-		reached, resume := s.pauseAt(previous + " boots")
+		reached, resume := s.PauseAt(previous + " boots")
 		s.fault("exit0")
 		reached(1)
 		waiting, err := net.Dial("tcp", s.Addr) // the second watchdog has kept the socket open
@@ -283,7 +283,7 @@ func TestExitInATrial(t *testing.T) {
 		defer waiting.Close()
 
 		resume()
-		s.serves(previous)
+		s.Serves(previous)
 		s.awaitStatus("AskedToEnd")
 	})
 	matrix.Run("unknown status", func(t *testing.T) {
@@ -294,10 +294,10 @@ func TestExitInATrial(t *testing.T) {
 		s.Start(s.Command(command[0], command[1:]...))
 		pid := s.onTrial()
 		s.fault("exit0")
-		s.servesInPlaceOf(release, pid)
+		s.ServesInPlaceOf(release, pid)
 
 		s.fault("exit0")
-		s.serves(previous)
+		s.Serves(previous)
 		s.awaitStatus("its exit status is unknown")
 		s.onTrial()
 	})
@@ -314,10 +314,10 @@ func TestExitInATrial(t *testing.T) {
 	matrix.Run("own handler, supervised", func(t *testing.T) {
 		s := start(t, longTrial, "ON_TERM=0", "UNWATCHED="+both)
 		s.onTrial()
-		for strings.HasPrefix(s.get("/healthz"), release) {
+		for strings.HasPrefix(s.get("/ping"), release) {
 			s.Stop()
 			s.Start(s.Command("./app"))
-			s.Await("the server answers", func() bool { return s.get("/healthz") != "" })
+			s.Await("the server answers", func() bool { return s.get("/ping") != "" })
 		}
 
 		s.awaitStatus("the last exit followed a stop signal")
@@ -326,7 +326,7 @@ func TestExitInATrial(t *testing.T) {
 	matrix.Run("hand-over", func(t *testing.T) {
 		s := start(t, longTrial, "HAND_OVER="+both, "ON_TERM=0")
 		s.signal(syscall.SIGTERM, s.onTrial())
-		s.serves(previous)
+		s.Serves(previous)
 		s.awaitStatus("was stopped by a signal")
 		s.Await("the run has failed", func() bool {
 			_, code := s.Begin(s.Upgrade("status", "--exit-code"))()

@@ -19,11 +19,11 @@ func TestFrozenInBakeTime(t *testing.T) {
 	pid := s.baking()
 	for range 2 { // the second process has inherited its watchdog
 		s.signal(syscall.SIGSTOP, pid)
-		pid = s.servesInPlaceOf(release, pid)
+		pid = s.ServesInPlaceOf(release, pid)
 	}
 	s.AwaitLog("sent no heartbeat for 15s")
 	s.fault("panic") // the third crash
-	s.serves(previous)
+	s.Serves(previous)
 }
 
 // Each pause in the bake time outlasts ConfirmTimeout.
@@ -59,7 +59,7 @@ func TestPausesDoNotCount(t *testing.T) {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, shortConfirm)
 			pid := s.baking()
-			if during(s, pid); s.serves(release) != pid {
+			if during(s, pid); s.Serves(release) != pid {
 				t.Error("the server was killed")
 			}
 		})
@@ -75,17 +75,17 @@ func TestPutBackWaitsForAnAnswer(t *testing.T) {
 			s := start(t, longTrial, "HAND_OVER="+handOver)
 			s.onTrial()
 			s.signal(syscall.SIGSTOP, s.Processes()...)
-			s.prints(command, 0)
-			s.prints("status", 0, previous)
+			s.Run(command, 0)
+			s.Run("status", 0, previous)
 		})
 	}
 	for name, dir := range map[string]string{"hanging start": "app-upgrades", "hanging start, no endpoint": "elsewhere"} {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, longTrial)
 			s.onTrial()
-			s.pauseAt(previous + " boots")
+			s.PauseAt(previous + " boots")
 			s.Env = append(s.Env, "APP_DIR="+dir)
-			if out := s.prints(command, upgradecmd.CodeNeedsHands, "does not answer"); strings.Contains(out, "has started it") {
+			if out := s.Run(command, upgradecmd.CodeNeedsHands, "does not answer"); strings.Contains(out, "has started it") {
 				t.Error(out)
 			}
 		})

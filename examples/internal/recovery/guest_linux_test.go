@@ -27,7 +27,7 @@ func TestWatchdogRunsNoInitJobs(t *testing.T) {
 		})
 	}
 	matrix.Run("a package that is initialized earlier", func(t *testing.T) {
-		machine{}.upgrade(t, "EARLY_JOB=1").AwaitLog("app/early.init.0 has started a goroutine")
+		machine{}.upgrade(t, "EARLY_JOB=1").AwaitLog("testapp/early.init.0 has started a goroutine")
 	})
 }
 
@@ -43,18 +43,18 @@ func TestServerChecksItsPIDFile(t *testing.T) {
 			{restart, release},
 			{"rollback --yes --watch", previous},
 		} {
-			s.losesNoRequest(func() { s.prints(step[0], 0) })
-			s.serves(step[1])
+			s.losesNoRequest(func() { s.Run(step[0], 0) })
+			s.Serves(step[1])
 		}
 		s.AwaitLog("app.pid names it")
 	})
 	matrix.Run("failed trial", func(t *testing.T) {
 		s := start(t, "PID_FILE="+previous, shortConfirm)
-		reached, _ := s.pauseAt(release + " boots")
+		reached, _ := s.PauseAt(release + " boots")
 		s.beginUpgrade()
 		pid := reached(1)
 
-		s.servesInPlaceOf(previous, pid)
+		s.ServesInPlaceOf(previous, pid)
 	})
 	matrix.Run("the parent reaps late", func(t *testing.T) {
 		s := install(t, "PID_FILE="+both, "FEARS_ZOMBIES="+both)
@@ -64,21 +64,21 @@ func TestServerChecksItsPIDFile(t *testing.T) {
 		defer log.Close()
 		server.Stderr = log
 		s.Must(server.Start())
-		s.serves(previous)
+		s.Serves(previous)
 
-		s.prints("restart --yes --watch=false", 0)
+		s.Run("restart --yes --watch=false", 0)
 		s.Await("the watchdog has found the PID file", func() bool {
 			text, _ := os.ReadFile(log.Name())
 			return strings.Contains(string(text), "app.pid names it")
 		})
 		time.Sleep(500 * time.Millisecond) // a start would have failed by now
 		_ = server.Wait()
-		s.servesInPlaceOf(previous, server.Process.Pid)
+		s.ServesInPlaceOf(previous, server.Process.Pid)
 	})
 	matrix.Run("a start that keeps failing", func(t *testing.T) {
 		s := start(t)
 		s.Must(os.WriteFile(s.Path(previous+" boots"), []byte("exits"), 0o644))
-		s.prints("restart --yes --watch=false", 0)
+		s.Run("restart --yes --watch=false", 0)
 
 		s.AwaitLog("died during its restart")
 		s.Await("all processes have exited", func() bool { return len(s.Processes()) == 0 })
@@ -94,7 +94,7 @@ func TestRestoredBinaryBindsAgain(t *testing.T) {
 	t.Parallel()
 	hangAfterListen := func(t *testing.T, env ...string) (s app, pid int) {
 		s = start(t, append(env, shortConfirm, "DROPS_SOCKETS="+release)...)
-		reached, _ := s.pauseAt(release + " listens")
+		reached, _ := s.PauseAt(release + " listens")
 		s.beginUpgrade()
 		return s, reached(1)
 	}
@@ -103,13 +103,13 @@ func TestRestoredBinaryBindsAgain(t *testing.T) {
 	matrix.Run("in the same process", func(t *testing.T) {
 		s, pid := hangAfterListen(t)
 
-		if s.serves(previous) != pid {
+		if s.Serves(previous) != pid {
 			t.Error("the server has another process")
 		}
 	})
 	matrix.Run("with a PID file", func(t *testing.T) {
 		s, pid := hangAfterListen(t, "PID_FILE="+previous)
 
-		s.servesInPlaceOf(previous, pid)
+		s.ServesInPlaceOf(previous, pid)
 	})
 }

@@ -19,20 +19,20 @@ func TestRollbackByExec(t *testing.T) {
 		s := install(t, "HAND_OVER="+release, "SIDE_PORT="+both, "SIDE="+side.Addr().String())
 		s.Must(freeport.Release(side))
 		s.startAfter("true")
-		s.prints("--yes RELEASE", 0)
-		s.prints("check", 0, "has opened tcp "+side.Addr().String()+" without the library")
+		s.Run("--yes RELEASE", 0)
+		s.Run("check", 0, "has opened tcp "+side.Addr().String()+" without the library")
 		return s
 	}
 	matrix := tiertest.NewMatrix(t, "works")
 	matrix.Run("works", func(t *testing.T) {
 		s := deadEnd(t)
-		s.prints("rollback --yes --watch", 0, "restarts by exec, because the hand-over failed")
-		s.serves(previous)
+		s.Run("rollback --yes --watch", 0, "restarts by exec, because the hand-over failed")
+		s.Serves(previous)
 	})
 	matrix.Run("SIGTERM", func(t *testing.T) {
 		s := deadEnd(t)
-		reached, resume := s.pauseAt(release + " stops")
-		s.prints("rollback --yes --watch=false", 0)
+		reached, resume := s.PauseAt(release + " stops")
+		s.Run("rollback --yes --watch=false", 0)
 		s.signal(syscall.SIGTERM, reached(1))
 		s.Await("the watchdog has exited", func() bool { return len(s.Processes()) == 1 })
 		resume()
@@ -41,27 +41,27 @@ func TestRollbackByExec(t *testing.T) {
 	matrix.Run("the target crashes", func(t *testing.T) {
 		s := deadEnd(t)
 		s.WriteFile(previous+" boots", []byte("exits"), 0o644)
-		s.prints("rollback --yes --watch", upgradecmd.CodeFailed)
-		s.serves(release)
+		s.Run("rollback --yes --watch", upgradecmd.CodeFailed)
+		s.Serves(release)
 	})
 }
 
 func TestPutBackEndsARollbackByHandOver(t *testing.T) {
 	s := start(t, "HAND_OVER="+release)
-	s.prints("--yes RELEASE", 0)
-	pid := s.serves(release)
-	reached, _ := s.pauseAt(previous + " boots")
-	s.prints("rollback --yes --watch=false", 0)
+	s.Run("--yes RELEASE", 0)
+	pid := s.Serves(release)
+	reached, _ := s.PauseAt(previous + " boots")
+	s.Run("rollback --yes --watch=false", 0)
 	reached(1)
-	if s.prints("put-back --yes --program app", 0); s.serves(release) != pid {
+	if s.Run("put-back --yes --program app", 0); s.Serves(release) != pid {
 		t.Error("the old process has not gone on")
 	}
 }
 
 func TestKilledStandbyIsReported(t *testing.T) {
 	s := start(t, longTrial, "HAND_OVER="+both)
-	old := s.serves(previous)
-	session, err := http.Get("http://" + s.Addr + "/session")
+	old := s.Serves(previous)
+	session, err := http.Get("http://" + s.Addr + "/stream")
 	s.Must(err)
 	defer session.Body.Close()
 	s.onTrial()
@@ -70,5 +70,5 @@ func TestKilledStandbyIsReported(t *testing.T) {
 }
 
 func TestOpenRCWarning(t *testing.T) {
-	start(t, "HAND_OVER="+both, "RC_SVCNAME=app").prints("check", 0, "OpenRC tracks the service")
+	start(t, "HAND_OVER="+both, "RC_SVCNAME=app").Run("check", 0, "OpenRC tracks the service")
 }

@@ -24,7 +24,7 @@ func startPackaged(t *testing.T, env ...string) app {
 	s.Must(errors.Join(os.Chmod(s.Root, 0o755), os.Mkdir(s.Path("state"), 0o700), os.Chown(s.Path("state"), 65534, 65534)))
 	s.installPackage(previous)
 	s.Start(s.packagedServer())
-	s.serves(previous)
+	s.Serves(previous)
 	return s
 }
 
@@ -34,28 +34,26 @@ func (s app) packagedServer() *exec.Cmd {
 
 // installPackage replaces the binary with version, which has a file capability.
 func (s app) installPackage(version string) {
-	binary, err := build()
-	s.Must(err)
-	s.Must(binary.Write(s.Path("app.new"), map[string]string{"main.version": version}))
+	s.CopyFile("app.new", builds.Binary(s, version))
 	s.Expect(s.Command("sh", "-c", "chmod 755 app.new && setcap cap_net_bind_service=ep app.new && mv app.new app"))(0)
 }
 
 func TestInstalledByHandOver(t *testing.T) {
 	s := startPackaged(t, "HAND_OVER="+both)
-	old, stop := s.serves(previous), s.StartTraffic(s.request)
+	old, stop := s.Serves(previous), s.StartTraffic(s.request)
 	s.installPackage(release)
 	s.WriteFile(release+" boots", []byte("exits"), 0o644)
-	s.prints(restartInstalled, upgradecmd.CodeFailed, "keeps its old process", "reinstall the previous package (1.0.0)")
-	if s.serves(previous) != old {
+	s.Run(restartInstalled, upgradecmd.CodeFailed, "keeps its old process", "reinstall the previous package (1.0.0)")
+	if s.Serves(previous) != old {
 		t.Error("the old process has not taken over")
 	}
 	s.Must(os.Remove(s.Path(release + " boots")))
-	s.prints(restartInstalled, 0, "restarted 1 of 1")
-	s.serves(release)
+	s.Run(restartInstalled, 0, "restarted 1 of 1")
+	s.Serves(release)
 	s.installPackage(previous)
-	s.prints(restartInstalled, upgradecmd.CodeRefused, "--allow-downgrade")
-	s.prints(restartInstalled+" --allow-downgrade", 0)
-	s.serves(previous)
+	s.Run(restartInstalled, upgradecmd.CodeRefused, "--allow-downgrade")
+	s.Run(restartInstalled+" --allow-downgrade", 0)
+	s.Serves(previous)
 	if traffic := stop(); traffic.Failed > 0 {
 		t.Errorf("requests have failed: %+v", traffic)
 	}
@@ -73,7 +71,7 @@ func TestNoOlderPackageAfterAMigration(t *testing.T) {
 			s := startPackaged(t, env...)
 			s.installPackage(release)
 			s.WriteFile(release+" boots", []byte("exits"), 0o644)
-			watched := s.Begin(s.Command("sh", "-c", "exec "+tool+" upgrade "+restartInstalled+" >output 2>&1"))
+			watched := s.Begin(s.Command("sh", "-c", "exec "+s.Tool+" upgrade "+restartInstalled+" >output 2>&1"))
 			var out []byte
 			s.Await("the command gives advice", func() bool {
 				out, _ = os.ReadFile(s.Path("output"))
@@ -88,7 +86,7 @@ func TestNoOlderPackageAfterAMigration(t *testing.T) {
 			}
 			s.installPackage("1.1.1")
 			s.Start(s.packagedServer())
-			s.serves("1.1.1")
+			s.Serves("1.1.1")
 			t.Log(watched())
 		})
 	}
@@ -96,13 +94,13 @@ func TestNoOlderPackageAfterAMigration(t *testing.T) {
 
 func TestUnreadyPackageStaysAfterAMigration(t *testing.T) {
 	s := startPackaged(t, "MIGRATES="+release, "HAND_OVER="+both)
-	old := s.serves(previous)
+	old := s.Serves(previous)
 	s.installPackage(release)
 	s.WriteFile("unready.conf", nil, 0o644)
-	s.prints("restart --installed --yes --watch=false", 0)
-	next := s.serves(release)
+	s.Run("restart --installed --yes --watch=false", 0)
+	next := s.Serves(release)
 	s.Await("the old process has exited", func() bool { return !slices.Contains(s.Processes(), old) })
-	if s.serves(release) != next {
+	if s.Serves(release) != next {
 		t.Error("the new process has withdrawn")
 	}
 }
@@ -111,6 +109,6 @@ func TestUnreadyPackageStaysAfterAMigration(t *testing.T) {
 func TestSwitchedLinkIsRefused(t *testing.T) {
 	s := install(t, "APP_NO_UPGRADE=1")
 	s.startAfter("mv app app-1 && ln -s app-1 app")
-	s.Expect(s.Command("ln", "-sf", tool, "app"))(0)
-	s.prints(restartInstalled, upgradecmd.CodeRefused, "rather than a link")
+	s.Expect(s.Command("ln", "-sf", s.Tool, "app"))(0)
+	s.Run(restartInstalled, upgradecmd.CodeRefused, "rather than a link")
 }

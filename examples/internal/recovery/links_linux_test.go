@@ -18,8 +18,8 @@ func TestPlantedLinks(t *testing.T) {
 			s.WriteFile(victim, []byte("kept"), 0o644)
 			if strings.HasSuffix(name, "PID") {
 				s.startAfter("true")
-				s.Must(os.Symlink(victim, s.Path(strings.Replace(name, "PID", fmt.Sprint(s.serves(previous)), 1))))
-				s.prints("--yes RELEASE", 0)
+				s.Must(os.Symlink(victim, s.Path(strings.Replace(name, "PID", fmt.Sprint(s.Serves(previous)), 1))))
+				s.Run("--yes RELEASE", 0)
 			} else {
 				s.Must(os.Mkdir(s.Path("app-upgrades"), 0o700))
 				s.Must(os.Symlink(victim+strings.TrimPrefix(name, "app-upgrades/record.json"), s.Path(name)))

@@ -71,7 +71,7 @@ func (s app) paste(suggestion string, code int) {
 
 func TestCommandsFindTheServerFromAnyDirectory(t *testing.T) {
 	s := start(t)
-	s.prints("--yes RELEASE", 0)
+	s.Run("--yes RELEASE", 0)
 	s.Expect(s.elsewhere(s.Path("app"), "status", "--strict"))(0)
 	s.Expect(s.elsewhere(s.Path(".app.previous"), "status"))(0)
 
@@ -79,15 +79,15 @@ func TestCommandsFindTheServerFromAnyDirectory(t *testing.T) {
 	copied := filepath.Join(s.TempDir(), "copy")
 	s.Expect(s.Command("cp", "-a", s.Dir, copied))(0)
 	s.Expect(s.elsewhere(filepath.Join(copied, "app"), "rollback", "--yes"))(upgradecmd.CodeUnknown)
-	s.serves(release)
+	s.Serves(release)
 
 	s.Expect(s.elsewhere(s.Path("app"), "rollback", "--yes"))(0)
-	s.serves(previous)
+	s.Serves(previous)
 }
 
 func TestCommandsDoNotGuessBetweenServersOfOneBinary(t *testing.T) {
 	s := start(t)
-	s.prints("status", 0)
+	s.Run("status", 0)
 	listener := proctest.Listen(t)
 	listener.Close()
 	s.Must(os.Mkdir(s.Path("second"), 0o700))
@@ -142,17 +142,17 @@ func TestStatusOfAReleaseThatCrashesOnTrial(t *testing.T) {
 
 func TestStatusOfAReleaseThatHangsOnTrial(t *testing.T) {
 	s := start(t)
-	reached, _ := s.pauseAt(release + lastWords)
+	reached, _ := s.PauseAt(release + lastWords)
 	s.beginUpgrade()
 	reached(1)
 
 	s.paste(s.journalSays(s.Path("app"), "app "+release+" is not serving", "does not respond"), 0)
-	s.serves(previous)
+	s.Serves(previous)
 }
 
 func TestStatusOfAReleaseThatCrashesAfterItsTrial(t *testing.T) {
 	s := start(t, "UNWATCHED="+both)
-	s.prints("--yes RELEASE", 0)
+	s.Run("--yes RELEASE", 0)
 	s.fault("panic")
 	s.Await("the server has exited", func() bool { return len(s.Processes()) == 0 })
 
@@ -165,9 +165,9 @@ func TestStatusOfAReleaseThatCrashesAfterItsTrial(t *testing.T) {
 	if !strings.Contains(again, "nothing, if the rollback was what you wanted") {
 		t.Errorf("a second put-back prints:\n%s", again)
 	}
-	s.prints("status --strict", upgradecmd.CodeDrift, release+" was rolled back on its machine", "upgrade unstage")
-	s.prints("unstage", 0)
-	s.prints("status --strict", 0)
+	s.Run("status --strict", upgradecmd.CodeDrift, release+" was rolled back on its machine", "upgrade unstage")
+	s.Run("unstage", 0)
+	s.Run("status --strict", 0)
 }
 
 // A server that was stopped on purpose, or has never been upgraded, needs a start and no rollback.
@@ -176,9 +176,9 @@ func TestStatusOfAStoppedServerBlamesNoRelease(t *testing.T) {
 	for _, version := range []string{previous, release} {
 		if version == release {
 			s.startAfter("true")
-			s.prints("--yes RELEASE", 0)
+			s.Run("--yes RELEASE", 0)
 		}
-		s.prints("status", 0)
+		s.Run("status", 0)
 		s.Stop()
 		s.Await("the server has exited", func() bool { return len(s.Processes()) == 0 })
 

@@ -2,8 +2,6 @@ package recovery
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,24 +29,15 @@ func startOn(t *testing.T, kernel oldkerneltest.Kernel, env ...string) oldApp {
 
 	command := slices.Concat(s.wrapper, []string{"./app"})
 	s.Start(s.Command(command[0], command[1:]...))
-	s.serves(previous)
+	s.Serves(previous)
 	return s
 }
 
 // losesNoRequest runs action while a client opens a new connection for each request.
 func (s oldApp) losesNoRequest(action func()) {
 	s.Helper()
-	client := http.Client{Timeout: s.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	stop := s.StartTraffic(func() error {
-		resp, err := client.Get("http://" + s.Addr + "/setting")
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		if resp.StatusCode != http.StatusOK {
-			return fmt.Errorf("status %s", resp.Status)
-		}
-		_, err = io.Copy(io.Discard, resp.Body)
+		_, err := s.Get("/setting")
 		return err
 	})
 
@@ -80,26 +69,26 @@ func TestOldKernels(t *testing.T) {
 
 func testUpgradeOn(t *testing.T, kernel oldkerneltest.Kernel) {
 	s := startOn(t, kernel)
-	pid := s.serves(previous)
+	pid := s.Serves(previous)
 
-	s.losesNoRequest(func() { s.prints("--yes RELEASE", 0) })
-	if s.serves(release) != pid {
+	s.losesNoRequest(func() { s.Run("--yes RELEASE", 0) })
+	if s.Serves(release) != pid {
 		t.Error("the server has not kept its PID")
 	}
 
-	s.losesNoRequest(func() { s.prints("rollback --yes --watch", 0) })
-	s.serves(previous)
+	s.losesNoRequest(func() { s.Run("rollback --yes --watch", 0) })
+	s.Serves(previous)
 }
 
 func testHandOverOn(t *testing.T, kernel oldkerneltest.Kernel) {
 	s := startOn(t, kernel, "HAND_OVER="+both)
-	old := s.serves(previous)
+	old := s.Serves(previous)
 
 	s.losesNoRequest(func() {
-		s.prints("--yes RELEASE", 0)
+		s.Run("--yes RELEASE", 0)
 		s.Await("the old process has exited", func() bool { return !slices.Contains(s.Processes(), old) })
 	})
-	s.servesInPlaceOf(release, old)
+	s.ServesInPlaceOf(release, old)
 }
 
 // The release exits without a panic, so nothing but its exit shows the failure to the watchdog.
@@ -107,17 +96,17 @@ func testFailedTrialOn(t *testing.T, kernel oldkerneltest.Kernel) {
 	s := startOn(t, kernel)
 	s.WriteFile(release+" boots", []byte("exits"), 0o644)
 
-	s.prints("--yes RELEASE", upgradecmd.CodeFailed)
-	s.serves(previous)
+	s.Run("--yes RELEASE", upgradecmd.CodeFailed)
+	s.Serves(previous)
 }
 
 func testFailedHandOverOn(t *testing.T, kernel oldkerneltest.Kernel) {
 	s := startOn(t, kernel, "HAND_OVER="+both)
-	old := s.serves(previous)
+	old := s.Serves(previous)
 	s.WriteFile(release+" boots", []byte("exits"), 0o644)
 
-	s.losesNoRequest(func() { s.prints("--yes RELEASE", upgradecmd.CodeFailed) })
-	if s.serves(previous) != old {
+	s.losesNoRequest(func() { s.Run("--yes RELEASE", upgradecmd.CodeFailed) })
+	if s.Serves(previous) != old {
 		t.Error("the old process has not gone on")
 	}
 }
@@ -126,18 +115,18 @@ func testPutBackOn(t *testing.T, kernel oldkerneltest.Kernel) {
 	s := startOn(t, kernel, longTrial)
 	pid := s.onTrial()
 
-	s.prints("put-back --yes --program app", 0)
-	s.servesInPlaceOf(previous, pid)
-	s.prints("status", 0, previous)
+	s.Run("put-back --yes --program app", 0)
+	s.ServesInPlaceOf(previous, pid)
+	s.Run("status", 0, previous)
 }
 
 func testPutBackInHandOverOn(t *testing.T, kernel oldkerneltest.Kernel) {
 	s := startOn(t, kernel, longTrial, "HAND_OVER="+both)
-	old := s.serves(previous)
+	old := s.Serves(previous)
 	s.onTrial()
 
-	s.prints("put-back --yes --program app", 0)
-	if s.serves(previous) != old {
+	s.Run("put-back --yes --program app", 0)
+	if s.Serves(previous) != old {
 		t.Error("the old process has not gone on")
 	}
 }
@@ -145,10 +134,10 @@ func testPutBackInHandOverOn(t *testing.T, kernel oldkerneltest.Kernel) {
 // Without a watchdog, the command itself starts the previous binary.
 func testPutBackAcceptedOn(t *testing.T, kernel oldkerneltest.Kernel) {
 	s := startOn(t, kernel, "UNWATCHED="+both)
-	s.prints("--yes RELEASE", 0)
-	pid := s.serves(release)
+	s.Run("--yes RELEASE", 0)
+	pid := s.Serves(release)
 	s.signal(syscall.SIGSTOP, pid)
 
-	s.prints("put-back --yes --program app", 0)
-	s.servesInPlaceOf(previous, pid)
+	s.Run("put-back --yes --program app", 0)
+	s.ServesInPlaceOf(previous, pid)
 }

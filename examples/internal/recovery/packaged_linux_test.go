@@ -61,7 +61,7 @@ func (s packaged) shell(script string) *exec.Cmd {
 func (s packaged) start() int {
 	s.Helper()
 	s.Start(s.shell("exec SERVER"))
-	return s.serves(previous)
+	return s.Serves(previous)
 }
 
 // run runs script, which must exit with code and print want.
@@ -93,7 +93,7 @@ func TestPackagedPutBackByRoot(t *testing.T) {
 			before := privileges(s.start())
 			s.signal(syscall.SIGSTOP, s.onTrial())
 			out := s.Expect(s.shell("exec " + putBack))(0)
-			pid := s.serves(previous)
+			pid := s.Serves(previous)
 			if !strings.Contains(out, fmt.Sprintf("process %d: %s", pid, c.want)) {
 				t.Error(out)
 			}
@@ -113,7 +113,7 @@ func TestPackagedPutBackByItsUser(t *testing.T) {
 	t.Run("hang before the lock", func(t *testing.T) {
 		s := installPackaged(t, ambient, longTrial)
 		s.start()
-		reached, _ := s.pauseAt(release + " initializes")
+		reached, _ := s.PauseAt(release + " initializes")
 		s.beginUpgrade()
 		reached(1)
 		s.run(asUser+putBack, upgradecmd.CodeDenied, "with sudo")
@@ -136,14 +136,14 @@ func TestPackagedPutBackByItsUser(t *testing.T) {
 func TestPutBackEndsOnSIGTERM(t *testing.T) {
 	s := start(t, longTrial, "UNWATCHED="+both)
 	s.onTrial()
-	reached, resume := s.pauseAt(previous + " initializes")
+	reached, resume := s.PauseAt(previous + " initializes")
 	cmd := s.Upgrade("put-back", "--yes", "--program", "app")
 	wait := s.Expect(cmd)
 	reached(1)
 	s.signal(syscall.SIGTERM, cmd.Process.Pid)
 	wait(upgradecmd.CodeTerminate)
 	resume()
-	s.serves(previous)
+	s.Serves(previous)
 }
 
 func TestPackagedRestartRereadsEnvFile(t *testing.T) {
@@ -154,7 +154,7 @@ func TestPackagedRestartRereadsEnvFile(t *testing.T) {
 			s.WriteFile("setting.env", []byte("old"), 0o644)
 			s.start()
 			s.WriteFile("setting.env", []byte("new"), 0o644)
-			s.prints(restart, 0)
+			s.Run(restart, 0)
 			s.Await("the server has the new setting", func() bool { return s.get("/setting") == "new" })
 		})
 	}
@@ -166,13 +166,13 @@ func TestPackagedOOMScore(t *testing.T) {
 	handOver := func(t *testing.T, way string, env ...string) (s packaged, old, pid int) {
 		s = installPackaged(t, way, append(env, "HAND_OVER="+both, "NO_DUMPS=", "NO_DUMPS_LATER="+both)...)
 		s.Start(s.shell("echo 999 >/proc/self/oom_score_adj; exec SERVER"))
-		old = s.serves(previous)
-		reached, resume := s.pauseAt(release + " boots")
+		old = s.Serves(previous)
+		reached, resume := s.PauseAt(release + " boots")
 		s.beginUpgrade()
 		pid = reached(1)
 		s.Await("the score is raised", func() bool { return procFile(pid, "oom_score_adj") == "1000" })
 		resume()
-		s.serves(release)
+		s.Serves(release)
 		return s, old, pid
 	}
 	for _, way := range []string{fileCaps, hidepid} {
@@ -203,9 +203,9 @@ func TestPackagedWatchdog(t *testing.T) {
 			}
 		}
 		s.fault("exit1")
-		s.servesInPlaceOf(release, first) // the exit may have been intended
+		s.ServesInPlaceOf(release, first) // the exit may have been intended
 		s.fault("exit1")
-		if s.serves(previous); strings.Contains(s.ServerLog(), "exit status 0") {
+		if s.Serves(previous); strings.Contains(s.ServerLog(), "exit status 0") {
 			t.Error("the crash was taken for a clean exit")
 		}
 	})
@@ -214,7 +214,7 @@ func TestPackagedWatchdog(t *testing.T) {
 		s.start()
 		s.onTrial()
 		s.fault("panic")
-		s.serves(previous)
+		s.Serves(previous)
 	})
 	t.Run("hidden in the bake time", func(t *testing.T) {
 		s := installPackaged(t, hidepid)
@@ -222,7 +222,7 @@ func TestPackagedWatchdog(t *testing.T) {
 		pid := s.baking()
 		s.AwaitLog("/proc hides it")
 		s.fault("panic")
-		s.servesInPlaceOf(release, pid)
+		s.ServesInPlaceOf(release, pid)
 	})
 }
 
@@ -230,7 +230,7 @@ func TestHiddenRelativesAreReported(t *testing.T) {
 	s := installPackaged(t, hidepid, "HAND_OVER="+both)
 	s.Expect(s.Command("install", "-m", "711", hosttest.Tool(t, "sleep"), "sleep"))(0) // unreadable, so its process is hidden
 	s.Start(s.shell("SERVER; exit"))
-	s.serves(previous)
+	s.Serves(previous)
 	s.fault("child")
-	s.prints("check", 0, "/proc hides the parent process", "1 child process is running")
+	s.Run("check", 0, "/proc hides the parent process", "1 child process is running")
 }

@@ -23,10 +23,10 @@ func TestDescriptorLeak(t *testing.T) {
 		matrix.Run(name, func(t *testing.T) {
 			s := install(t, shortConfirm, "MIN_HEALTHY=5s", "LEAKS="+release, env+"="+both)
 			s.startAfter(limit)
-			before := s.serves(previous)
+			before := s.Serves(previous)
 			s.beginUpgrade()
 			s.AwaitLog("has had no free file descriptor")
-			if s.awaitStatus(`"PutBack"`); s.serves(previous) != before {
+			if s.awaitStatus(`"PutBack"`); s.Serves(previous) != before {
 				t.Error("the server has another process")
 			}
 			if open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", before)); len(open) > 100 {
@@ -41,7 +41,7 @@ func TestDescriptorLeak(t *testing.T) {
 		for range 200 {
 			s.fault("leak-one")
 		}
-		s.serves(previous)
+		s.Serves(previous)
 		s.awaitStatus("has had no free file descriptor")
 	})
 }
@@ -87,10 +87,10 @@ func TestMemoryAndThreadsRunOut(t *testing.T) {
 			matrix.Run(fault+","+method, func(t *testing.T) {
 				s := install(t, longTrial, "LARGE="+previous, "HAND_OVER="+handOver)
 				s.startAfter(limited(s, limit))
-				before := s.serves(previous)
+				before := s.Serves(previous)
 				s.onTrial()
 				s.fault(fault)
-				if after := s.serves(previous); handOver != "" && after != before {
+				if after := s.Serves(previous); handOver != "" && after != before {
 					t.Error("the process that stood by has died")
 				}
 			})
@@ -107,7 +107,7 @@ func TestStandbyHasSpareThreads(t *testing.T) {
 			s := install(t, longTrial, "HAND_OVER="+both, "BLOCKS="+previous, "GOMAXPROCS=2")
 			group := newGroup(s, limits["threads"])
 			s.startAfter(enter(group))
-			standby, successor := s.serves(previous), s.onTrial()
+			standby, successor := s.Serves(previous), s.onTrial()
 			s.signal(syscall.SIGSTOP, successor) // or it might abort before the test kills it
 			s.Must(os.WriteFile(filepath.Join(group, "pids.max"), []byte("1"), 0))
 			block := func(now string) {
@@ -118,9 +118,9 @@ func TestStandbyHasSpareThreads(t *testing.T) {
 			}
 			block("in the trial")
 			s.signal(syscall.SIGKILL, successor)
-			s.serves(previous)
+			s.Serves(previous)
 			s.awaitStatus(`"PutBack"`)
-			if block("after the rollback"); s.serves(previous) != standby {
+			if block("after the rollback"); s.Serves(previous) != standby {
 				t.Error("the standby has died")
 			}
 		})
@@ -148,7 +148,7 @@ func TestOOMScoreIsRestored(t *testing.T) {
 	matrix.Run("old process killed", func(t *testing.T) {
 		s := install(t, longTrial, "HAND_OVER="+both)
 		s.startAfter(raise)
-		old, pid := s.serves(previous), s.onTrial()
+		old, pid := s.Serves(previous), s.onTrial()
 		if got := score(pid); got != "1000" {
 			t.Errorf("the score on trial is %s", got)
 		}
@@ -163,7 +163,7 @@ func TestStopAfterAHang(t *testing.T) {
 	s.startAfter("true")
 	s.StartTraffic(func() error { go s.get("/publish"); time.Sleep(200 * time.Millisecond); return nil })
 	time.Sleep(15 * time.Second) // for the baseline
-	s.prints("--yes RELEASE", upgradecmd.CodeFailed, "no answer within 5s")
+	s.Run("--yes RELEASE", upgradecmd.CodeFailed, "no answer within 5s")
 }
 
 // The disk fills up during the trial.
@@ -182,11 +182,11 @@ func TestFullDisk(t *testing.T) {
 			s.onTrial()
 			s.Expect(s.Command("sh", "-c", "cat /dev/zero >filler"))(1)
 			if name == "put-back" {
-				s.prints("put-back --yes --program app", 0)
+				s.Run("put-back --yes --program app", 0)
 			} else {
 				s.fault("panic")
 			}
-			s.serves(previous)
+			s.Serves(previous)
 			s.Await("the previous binary is installed", func() bool {
 				text, _ := os.ReadFile(s.Path("app"))
 				return strings.Contains(string(text), previous+"------")
@@ -203,13 +203,13 @@ func TestNextStartAfterExhaustion(t *testing.T) {
 		matrix.Run(fault, func(t *testing.T) {
 			s := install(t, longTrial, "UNWATCHED="+both)
 			s.Start(s.Command("sh", "-c", limited(s, limit)+" && for i in 1 2 3 4; do ./app; done"))
-			s.serves(previous)
+			s.Serves(previous)
 			s.beginUpgrade()
 			for pid, n := 0, 0; n < 3; n++ {
-				pid = s.servesInPlaceOf(release, pid)
+				pid = s.ServesInPlaceOf(release, pid)
 				s.fault(fault)
 			}
-			s.serves(previous)
+			s.Serves(previous)
 		})
 	}
 }
@@ -229,11 +229,11 @@ func TestDescriptorLeakFromOutside(t *testing.T) {
 				return len(open) >= 199
 			})
 			if name == "put-back" {
-				s.prints("put-back --yes --program app", 0)
+				s.Run("put-back --yes --program app", 0)
 			} else {
 				s.signal(syscall.SIGABRT, pid)
 			}
-			s.serves(previous)
+			s.Serves(previous)
 		})
 	}
 }

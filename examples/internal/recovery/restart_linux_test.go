@@ -2,11 +2,8 @@ package recovery
 
 import (
 	"encoding/json"
-	"errors"
-	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -54,23 +51,23 @@ func TestRestartReplacesKeys(t *testing.T) {
 				tiertest.Need(t, tiertest.Proof)
 			}
 			s := install(t, "MEMBER="+both)
-			s.prints("keygen --no-password --out old", 0)
+			s.Run("keygen --no-password --out old", 0)
 			s.WriteFile("keys.conf", []byte(c.keys), 0o600)
 			s.startAfter("mv release.pub new.pub")
 			s.Pack("stolen.zip", s.signedBy("old.key"))
-			s.prints("stage --yes stolen.zip", 0)
+			s.Run("stage --yes stolen.zip", 0)
 			for _, step := range c.steps {
 				s.Expect(s.Command("sh", "-c", step))(0)
-				s.prints(restart, 0)
+				s.Run(restart, 0)
 			}
 			if out, code := s.Begin(s.Upgrade("start", "--yes", "--watch"))(); code == 0 {
 				t.Fatalf("the release of the removed key was installed:\n%s", out)
 			}
-			s.prints("unstage --yes", 0)
-			s.prints("stage --yes stolen.zip", upgradecmd.CodeDenied, reasons.UnknownKey)
-			s.prints("--yes RELEASE", 0)
-			s.prints("commit --yes", 0)
-			s.serves(release)
+			s.Run("unstage --yes", 0)
+			s.Run("stage --yes stolen.zip", upgradecmd.CodeDenied, reasons.UnknownKey)
+			s.Run("--yes RELEASE", 0)
+			s.Run("commit --yes", 0)
+			s.Serves(release)
 		})
 	}
 }
@@ -81,11 +78,7 @@ func (s app) signedBy(file string) servertest.Release {
 	s.Must(err)
 	key, err := archive.ParsePrivateKey(string(text), "")
 	s.Must(err)
-	linkedBinary, err := build()
-	s.Must(err)
-	binary := filepath.Join(s.Root, "next")
-	s.Must(linkedBinary.Write(binary, map[string]string{"main.version": release}))
-	return servertest.Release{Binary: binary, Keys: []archive.PrivateKey{key},
+	return servertest.Release{Binary: builds.Binary(s, release), Keys: []archive.PrivateKey{key},
 		Manifest: archive.Manifest{Product: "app", Version: release, Counter: 2}}
 }
 
@@ -93,7 +86,7 @@ func TestRestartByExecWithABadSetting(t *testing.T) {
 	s := start(t, shortConfirm)
 	s.WriteFile(previous+" boots", []byte("exits"), 0o644)
 	// No server is left to write a result, so the command reports the outage while it waits.
-	watched := s.Begin(s.Command("sh", "-c", "exec "+tool+" upgrade "+restart+" >output 2>&1"))
+	watched := s.Begin(s.Command("sh", "-c", "exec "+s.Tool+" upgrade "+restart+" >output 2>&1"))
 	s.Await("the command reports the outage", func() bool {
 		out, _ := os.ReadFile(s.Path("output"))
 		return strings.Contains(string(out), "no Startable hook") && strings.Contains(string(out), "app is down")
@@ -103,7 +96,7 @@ func TestRestartByExecWithABadSetting(t *testing.T) {
 	s.startAfter("true")
 	t.Log(watched())
 	s.awaitRestart("the restart has ended", func(r *tracking.Restart) bool { return !r.InProgress() })
-	s.prints(restart, 0)
+	s.Run(restart, 0)
 }
 
 func TestRestartByHandOverWithABadSetting(t *testing.T) {
@@ -114,24 +107,24 @@ func TestRestartByHandOverWithABadSetting(t *testing.T) {
 	} {
 		matrix.Run(name, func(t *testing.T) {
 			s := start(t, shortConfirm, "HAND_OVER="+both)
-			old := s.serves(previous)
+			old := s.Serves(previous)
 			stop := s.StartTraffic(s.request)
 			s.WriteFile(file, []byte("exits"), 0o644)
 			if name == "cancelled" {
-				s.prints("restart --yes --watch=false", 0)
+				s.Run("restart --yes --watch=false", 0)
 				s.awaitStatus("a bad setting")
-				t.Log(s.prints("cancel --yes", 0))
+				t.Log(s.Run("cancel --yes", 0))
 			} else {
-				t.Log(s.prints(restart, upgradecmd.CodeFailed))
+				t.Log(s.Run(restart, upgradecmd.CodeFailed))
 			}
 			r := s.awaitRestart("the restart has ended", func(r *tracking.Restart) bool { return !r.InProgress() })
 			if r.Status != tracking.Failed || r.Done != 0 {
 				t.Errorf("the restart: %+v", r)
 			}
-			s.Await("the old process serves", func() bool { return s.serves(previous) == old })
+			s.Await("the old process serves", func() bool { return s.Serves(previous) == old })
 			s.Must(os.Remove(s.Path(file)))
-			s.prints(restart, 0)
-			s.servesInPlaceOf(previous, old)
+			s.Run(restart, 0)
+			s.ServesInPlaceOf(previous, old)
 			if traffic := stop(); traffic.Failed > 0 {
 				t.Errorf("requests have failed: %+v", traffic)
 			}
@@ -142,34 +135,29 @@ func TestRestartByHandOverWithABadSetting(t *testing.T) {
 // request is one request of a slow and patient client.
 func (s app) request() error {
 	time.Sleep(50 * time.Millisecond)
-	client := http.Client{Timeout: s.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Get("http://" + s.Addr + "/healthz")
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, resp.Body)
-	return errors.Join(err, resp.Body.Close())
+	_, err := s.Get("/ping")
+	return err
 }
 
 func TestRestartReportsItsOwnCuts(t *testing.T) {
 	s := start(t, "HAND_OVER="+both, "LINGER=2s")
-	old := s.serves(previous)
-	s.prints("--yes RELEASE", 0)
+	old := s.Serves(previous)
+	s.Run("--yes RELEASE", 0)
 	s.Await("the old process has exited", func() bool { return !slices.Contains(s.Processes(), old) })
-	history := s.prints("history -o json", 0)
-	session, err := http.Get("http://" + s.Addr + "/session")
+	history := s.Run("history -o json", 0)
+	session, err := http.Get("http://" + s.Addr + "/stream")
 	s.Must(err)
 	defer session.Body.Close()
-	s.prints(restart, 0)
+	s.Run(restart, 0)
 	s.awaitRestart("the cut is reported", func(r *tracking.Restart) bool { return r.Cut != nil })
-	if after := s.prints("history -o json", 0); after != history {
+	if after := s.Run("history -o json", 0); after != history {
 		t.Errorf("the history has changed from\n%s\nto\n%s", history, after)
 	}
 	// The rollback is requested at a new process that has to withdraw for it.
 	s.WriteFile("unready.conf", nil, 0o644)
-	s.prints("restart --yes --watch=false", 0)
+	s.Run("restart --yes --watch=false", 0)
 	s.awaitRestart("the new process is unready", func(r *tracking.Restart) bool { return r.Waiting != nil })
 	s.Must(os.Remove(s.Path("unready.conf")))
-	s.prints("rollback --yes --watch", 0)
-	s.serves(previous)
+	s.Run("rollback --yes --watch", 0)
+	s.Serves(previous)
 }

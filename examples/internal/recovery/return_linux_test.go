@@ -1,11 +1,9 @@
 package recovery
 
 import (
-	"os"
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -21,7 +19,7 @@ func underRestartLoop(t *testing.T, env ...string) app {
 	s := install(t, append(env, "UNWATCHED="+both)...)
 	s.WriteFile("flags", nil, 0o644)
 	s.Start(s.Command("sh", "-c", "for start in $(seq 30); do ./app $(cat flags); done"))
-	s.serves(previous)
+	s.Serves(previous)
 	return s
 }
 
@@ -31,7 +29,7 @@ func (s app) crashUntilRollback(pid int) int {
 	s.Helper()
 	for range 2 {
 		s.fault("panic")
-		pid = s.servesInPlaceOf(release, pid)
+		pid = s.ServesInPlaceOf(release, pid)
 	}
 	s.fault("panic")
 	return pid
@@ -41,12 +39,12 @@ func (s app) crashUntilRollback(pid int) int {
 // why, also after a further crash. logged is what the previous version logs at each start.
 func (s app) returnsOnce(pid int, why, logged string) {
 	s.Helper()
-	pid = s.servesInPlaceOf(release, s.crashUntilRollback(pid))
+	pid = s.ServesInPlaceOf(release, s.crashUntilRollback(pid))
 	s.awaitStatus("returned to it and stays there: " + previous + " " + why)
 
 	restoredStarts := strings.Count(s.ServerLog(), logged)
 	s.fault("panic")
-	s.servesInPlaceOf(release, pid)
+	s.ServesInPlaceOf(release, pid)
 	if strings.Count(s.ServerLog(), logged) != restoredStarts {
 		s.Errorf("%s was restored again", previous)
 	}
@@ -100,7 +98,7 @@ func TestReturnsFromARestoredBinaryThatCannotStart(t *testing.T) {
 		s := start(t)
 		s.crashUntilRollback(s.baking())
 
-		s.serves(previous)
+		s.Serves(previous)
 		s.Await("the trial's watchdog has exited", func() bool { return len(s.Processes()) == 1 })
 	})
 
@@ -108,7 +106,7 @@ func TestReturnsFromARestoredBinaryThatCannotStart(t *testing.T) {
 		s := start(t, "UNWATCHED="+both)
 		s.baking()
 		s.Stop()
-		s.prints("put-back --yes --program app", upgradecmd.CodeNeedsHands, "start the server")
+		s.Run("put-back --yes --program app", upgradecmd.CodeNeedsHands, "start the server")
 
 		s.WriteFile(previous+afterBoot, []byte("exit"), 0o644)
 		s.Start(s.Command("sh", "-c", "for start in $(seq 6); do ./app; done"))
@@ -123,16 +121,12 @@ func TestReturnsFromARestoredBinaryThatCannotStart(t *testing.T) {
 func TestRestoredBinaryOfTheOldestLibraryServes(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	s := install(t)
-	const source = "examples/internal/recovery/testdata/app"
-	oldest, err := os.ReadFile(committest.Build(t, made, committest.Oldest, source, "main.version="+previous))
-	s.Must(err)
-	s.Must(os.Remove(s.Path("app")))
-	s.WriteFile("app", oldest, 0o755)
+	s.CopyFile("app", s.WithOldestLibrary(previous))
 	s.startAfter("true")
 
 	s.crashUntilRollback(s.baking())
 
-	s.serves(previous)
+	s.Serves(previous)
 	s.Await("the watchdog has exited", func() bool { return len(s.Processes()) == 1 })
 	s.awaitStatus("which rolled back to " + previous)
 }

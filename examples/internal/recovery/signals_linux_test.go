@@ -37,7 +37,7 @@ func (s app) startInTerminal(command string) (terminal *os.File, closed <-chan s
 	done := make(chan struct{})
 	go io.Copy(io.Discard, terminal)
 	go func() { _ = cmd.Wait(); terminal.Close(); close(done) }()
-	s.serves(previous)
+	s.Serves(previous)
 	return terminal, done
 }
 
@@ -52,10 +52,10 @@ func TestTerminalClosesWithTheServer(t *testing.T) {
 			s.fault(c[1])
 			<-closed
 			if c[1] == "exit0" { // only the second one rolls back
-				s.servesInPlaceOf(release, pid)
+				s.ServesInPlaceOf(release, pid)
 				s.fault(c[1])
 			}
-			s.serves(previous)
+			s.Serves(previous)
 			s.awaitStatus(`"PutBack"`)
 		})
 	}
@@ -64,7 +64,7 @@ func TestTerminalClosesWithTheServer(t *testing.T) {
 		s.startInTerminal(direct)
 		pid := s.baking()
 		s.fault("exit1")
-		s.servesInPlaceOf(release, pid)
+		s.ServesInPlaceOf(release, pid)
 	})
 }
 
@@ -98,7 +98,7 @@ func TestCtrlCReachesTheRecoveredServer(t *testing.T) {
 	terminal, _ := s.startInTerminal(pipeline)
 	s.onTrial()
 	s.fault("panic")
-	s.serves(previous)
+	s.Serves(previous)
 	terminal.WriteString("\x03")
 	s.Await("all processes have exited", func() bool { return len(s.Processes()) == 0 })
 }
@@ -109,21 +109,21 @@ func TestHandOverInATerminal(t *testing.T) {
 	matrix.Run("its command", func(t *testing.T) {
 		s := install(t, "HAND_OVER="+both)
 		s.startInTerminal(direct)
-		s.prints("--yes RELEASE", upgradecmd.CodeRefused, "is the command of its terminal")
+		s.Run("--yes RELEASE", upgradecmd.CodeRefused, "is the command of its terminal")
 	})
 	matrix.Run("a script", func(t *testing.T) {
 		s := install(t, "HAND_OVER="+both)
 		_, closed := s.startInTerminal(script)
-		s.prints("--yes RELEASE", 0)
+		s.Run("--yes RELEASE", 0)
 		<-closed
-		s.prints("status", 0, release)
+		s.Run("status", 0, release)
 	})
 	matrix.Run("rollback", func(t *testing.T) {
 		s := install(t, "HAND_OVER="+release)
 		s.startInTerminal(direct)
-		s.prints("--yes --skip-check next-upgrade RELEASE", 0)
-		pid := s.serves(release)
-		if s.prints("rollback --yes --watch", 0); s.serves(previous) != pid {
+		s.Run("--yes --skip-check next-upgrade RELEASE", 0)
+		pid := s.Serves(release)
+		if s.Run("rollback --yes --watch", 0); s.Serves(previous) != pid {
 			t.Error("the rollback has not kept the process")
 		}
 	})
@@ -141,7 +141,7 @@ func TestLogRotation(t *testing.T) {
 		s.onTrial()
 		rotate(s)
 		s.fault("panic")
-		s.serves(previous)
+		s.Serves(previous)
 	})
 	matrix.Run("no handler", func(t *testing.T) {
 		s := start(t, longTrial)
@@ -156,12 +156,12 @@ func TestLogRotation(t *testing.T) {
 		rotate(s)
 		time.Sleep(5 * time.Second) // an exit right after the signal would be its effect
 		s.fault("exit1")
-		s.servesInPlaceOf(release, pid)
+		s.ServesInPlaceOf(release, pid)
 	})
 	for _, stage := range []string{"initializes", "boots"} {
 		matrix.Run("successor "+stage, func(t *testing.T) {
 			s := start(t, "HAND_OVER="+both)
-			reached, resume := s.pauseAt(release + " " + stage)
+			reached, resume := s.PauseAt(release + " " + stage)
 			s.beginUpgrade()
 			pid := reached(1)
 			if s.signal(syscall.SIGHUP, pid); stage == "initializes" {
@@ -169,7 +169,7 @@ func TestLogRotation(t *testing.T) {
 			}
 			resume()
 			s.awaitStatus(`"finished"`)
-			if s.serves(release) != pid {
+			if s.Serves(release) != pid {
 				t.Error("the successor was started again")
 			}
 			s.signal(syscall.SIGHUP, pid) // it has no handler
@@ -179,7 +179,7 @@ func TestLogRotation(t *testing.T) {
 	matrix.Run("put-back", func(t *testing.T) {
 		s := start(t, longTrial)
 		s.onTrial()
-		reached, resume := s.pauseAt(previous + " boots")
+		reached, resume := s.PauseAt(previous + " boots")
 		cmd := s.Upgrade("put-back", "--yes", "--program", "app")
 		wait := s.Expect(cmd)
 		reached(1)

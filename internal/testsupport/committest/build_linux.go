@@ -27,7 +27,7 @@ const module = "github.com/leaderlast/leaderlast"
 func Build(t testing.TB, dir, commit, pkg string, values ...string) string {
 	t.Helper()
 	requireCommit(t, commit)
-	binary, err := build(filepath.Join(dir, commit), commit, pkg, "", values)
+	binary, err := build(filepath.Join(dir, commit), commit, pkg, nil, values)
 	if err != nil {
 		t.Fatalf("build %s of commit %s: %v", pkg, commit, err)
 	}
@@ -39,9 +39,34 @@ func BuildWith(t testing.TB, dir, commit, main string) string {
 	t.Helper()
 	requireCommit(t, commit)
 	pkg := "upgrade/internal/with/" + strings.TrimSuffix(filepath.Base(main), ".go") // it may import the engine
-	binary, err := build(filepath.Join(dir, commit), commit, pkg, main, nil)
+	copyMain := func(to string) error {
+		text, err := os.ReadFile(main)
+		if err != nil {
+			return err
+		}
+		return errors.Join(os.MkdirAll(to, 0o755), os.WriteFile(filepath.Join(to, "main.go"), text, 0o644))
+	}
+	binary, err := build(filepath.Join(dir, commit), commit, pkg, copyMain, nil)
 	if err != nil {
 		t.Fatalf("build %s with commit %s: %v", main, commit, err)
+	}
+	return binary
+}
+
+// BuildCurrent is like [Build], but takes pkg and the packages below it from the current source.
+func BuildCurrent(t testing.TB, dir, commit, pkg string, values ...string) string {
+	t.Helper()
+	requireCommit(t, commit)
+	copyPackage := func(to string) error {
+		top, err := checkout()
+		if err != nil {
+			return err
+		}
+		return errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(filepath.Join(top, pkg))))
+	}
+	binary, err := build(filepath.Join(dir, commit), commit, pkg, copyPackage, values)
+	if err != nil {
+		t.Fatalf("build %s with commit %s: %v", pkg, commit, err)
 	}
 	return binary
 }
@@ -58,13 +83,13 @@ func requireCommit(t testing.TB, commit string) {
 	}
 }
 
-// build exports commit and builds pkg into dir, reusing earlier results. If main is not "", that file is first copied
-// to pkg as its main.go.
+// build exports commit and builds pkg into dir, reusing earlier results. If provide is not nil, it first writes the
+// source of pkg to the given directory.
 //
 // The export stays in the user's cache directory. Its path is part of the keys of Go's build cache, so a fixed path
 // lets all tests share one compilation. With -trimpath, the standard library and the dependencies would be compiled a
 // second time.
-func build(dir, commit, pkg, main string, values []string) (string, error) {
+func build(dir, commit, pkg string, provide func(to string) error, values []string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
@@ -86,15 +111,8 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 	if err := createOnce(source, func(to string) error { return export(commit, to) }); err != nil {
 		return "", err
 	}
-	if main != "" {
-		text, err := os.ReadFile(main)
-		if err == nil {
-			err = os.MkdirAll(filepath.Join(source, pkg), 0o755)
-		}
-		if err == nil {
-			err = os.WriteFile(filepath.Join(source, pkg, "main.go"), text, 0o644)
-		}
-		if err != nil {
+	if provide != nil {
+		if err := provide(filepath.Join(source, pkg)); err != nil {
 			return "", err
 		}
 	}
@@ -130,10 +148,9 @@ func createOnce(path string, make func(to string) error) error {
 
 // export writes the files of a commit into the new directory dir.
 func export(commit, dir string) error {
-	// git archive covers only its working directory.
-	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	top, err := checkout() // git archive covers only its working directory
 	if err != nil {
-		return fmt.Errorf("git rev-parse --show-toplevel: %w", err)
+		return err
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
@@ -141,11 +158,20 @@ func export(commit, dir string) error {
 	all := dir + ".tar"
 	defer os.Remove(all)
 	cmd := exec.Command("git", "archive", "--format=tar", "--output", all, commit)
-	cmd.Dir = strings.TrimSpace(string(top))
+	cmd.Dir = top
 	if err := run(cmd); err != nil {
 		return err
 	}
 	return run(exec.Command("tar", "-xf", all, "-C", dir))
+}
+
+// checkout returns the root of the working tree.
+func checkout() (string, error) {
+	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	if err != nil {
+		return "", fmt.Errorf("git rev-parse --show-toplevel: %w", err)
+	}
+	return strings.TrimSpace(string(top)), nil
 }
 
 func run(cmd *exec.Cmd) error {

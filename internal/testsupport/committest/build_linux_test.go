@@ -32,7 +32,7 @@ func TestBuild(t *testing.T) {
 	var asking sync.WaitGroup
 	for i := range made {
 		asking.Go(func() {
-			binary, err := build(dir, First, "examples/server/kvctl", "", []string{"main.version=0.1.2"})
+			binary, err := build(dir, First, "examples/server/kvctl", nil, []string{"main.version=0.1.2"})
 			if err == nil {
 				made[i], err = os.Stat(binary)
 			}

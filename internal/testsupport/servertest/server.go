@@ -1,10 +1,14 @@
-// Package servertest runs a real server binary for a test: it installs the binary in a temporary directory, starts
-// and stops it, runs its upgrade commands and sends it traffic. No process outlives the test binary, however that
-// exits. Package upgradetest and the tests of the examples share this harness, which needs Linux.
+// Package servertest runs a real server binary for a test: it builds the binary and its releases, installs it in a
+// temporary directory, starts and stops it, runs its upgrade commands and sends it traffic. No process outlives the
+// test binary, however that exits. Package upgradetest and the tests of the examples share this harness, whose servers
+// need Linux.
 package servertest
 
 import (
+	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -31,7 +35,14 @@ type Server struct {
 	Addr    string        // unused address on a loopback IP of its own
 	Env     []string      // environment of the server and its commands, which otherwise inherit only PATH
 	Tool    string        // binary that runs the upgrade commands
+	Release string        // archive that the word RELEASE stands for in Operator
 	Timeout time.Duration // time limit of each command and each wait
+
+	// These say how Request reaches Addr.
+	Network        string // "tcp" by default
+	Dial           func(ctx context.Context, network, addr string) (net.Conn, error)
+	TLS            *tls.Config   // nil for plain HTTP
+	RequestTimeout time.Duration // Timeout if zero
 
 	marker  string // environment entry that identifies the processes of this server
 	reaper  *reaper
@@ -45,9 +56,9 @@ func New(t testing.TB) *Server {
 	if runtime.GOOS != "linux" {
 		t.Skip("upgrading a real server in a test requires Linux, where all of its processes can be found and stopped")
 	}
-	free := proctest.Listen(t)
-	freeport.Release(free)
-	s := &Server{TB: t, Label: "the server", Addr: free.Addr().String(), Timeout: DefaultTimeout}
+	s := &Server{TB: t, Label: "the server", Addr: FreeAddr(t), Timeout: DefaultTimeout}
+	s.Network = "tcp"
+	s.Dial = new(net.Dialer).DialContext
 	s.marker = "LEADERLAST_TEST_SERVER=" + rand.Text()
 	root, err := os.MkdirTemp("", "server-") // t.TempDir can be too long for a Unix socket
 	s.Must(err)
@@ -72,11 +83,24 @@ func New(t testing.TB) *Server {
 	return s
 }
 
+// FreeAddr returns an unused address on a loopback IP of its own, which a server can bind repeatedly.
+func FreeAddr(t testing.TB) string {
+	t.Helper()
+	free := proctest.Listen(t)
+	freeport.Release(free)
+	return free.Addr().String()
+}
+
 // Must fails the test if err is not nil.
 func (s *Server) Must(err error) {
 	s.Helper()
+	must(s, err)
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
 	if err != nil {
-		s.Fatal(err)
+		t.Fatal(err)
 	}
 }
 
@@ -91,10 +115,32 @@ func (s *Server) Path(name string) string {
 // WriteFile creates the file Path(name) and its parent directories. A binary can be executed at once.
 func (s *Server) WriteFile(name string, content []byte, mode os.FileMode) {
 	s.Helper()
-	s.Must(os.MkdirAll(filepath.Dir(s.Path(name)), 0o755))
+	WriteFile(s, s.Path(name), content, mode)
+}
+
+// CopyFile copies the file source to Path(name), with its mode.
+func (s *Server) CopyFile(name, source string) {
+	s.Helper()
+	CopyFile(s, s.Path(name), source)
+}
+
+// WriteFile is Server.WriteFile for any path.
+func WriteFile(t testing.TB, path string, content []byte, mode os.FileMode) {
+	t.Helper()
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
 	syscall.ForkLock.RLock() // a child forked meanwhile would keep the file open: "text file busy"
 	defer syscall.ForkLock.RUnlock()
-	s.Must(os.WriteFile(s.Path(name), content, mode))
+	must(t, os.WriteFile(path, content, mode))
+}
+
+// CopyFile is Server.CopyFile for any path.
+func CopyFile(t testing.TB, path, source string) {
+	t.Helper()
+	content, err := os.ReadFile(source)
+	must(t, err)
+	info, err := os.Stat(source)
+	must(t, err)
+	WriteFile(t, path, content, info.Mode().Perm())
 }
 
 func (s *Server) logPath() string { return filepath.Join(s.Root, "log") }
@@ -108,8 +154,14 @@ func (s *Server) ServerLog() string {
 // Await waits until done returns true. what describes that condition.
 func (s *Server) Await(what string, done func() bool) {
 	s.Helper()
-	if !Poll(s.Timeout, done) {
-		s.Fatalf("timed out after %v waiting until %s", s.Timeout, what)
+	Await(s, s.Timeout, what, done)
+}
+
+// Await is Server.Await for a test without a Server.
+func Await(t testing.TB, timeout time.Duration, what string, done func() bool) {
+	t.Helper()
+	if !Poll(timeout, done) {
+		t.Fatalf("timed out after %v waiting until %s", timeout, what)
 	}
 }
 

@@ -37,3 +37,22 @@ func (s *Server) StartTraffic(request func() error) (stop func() Traffic) {
 	s.Cleanup(func() { stop() })
 	return stop
 }
+
+// KeepRequesting requests path again and again. wantNoFailure ends that.
+func (s *Server) KeepRequesting(path string) (wantNoFailure func()) {
+	return s.WantNoFailure(func() error {
+		_, err := s.Get(path)
+		return err
+	})
+}
+
+// WantNoFailure is like StartTraffic, but stop fails the test if a request has failed.
+func (s *Server) WantNoFailure(request func() error) (stop func()) {
+	stopTraffic := s.StartTraffic(request)
+	return func() {
+		s.Helper()
+		if seen := stopTraffic(); seen.Failed > 0 {
+			s.Errorf("%d of %d requests have failed: %v", seen.Failed, seen.Sent, seen.FirstError)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"log"
 	"net"
 	"net/http"
 	"os"
@@ -18,8 +19,51 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/upgrade/daemon"
-	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
+
+// init adds the recipes to the test server. This file builds only together with the examples that it calls.
+func init() {
+	addr := setting("ADDR")
+	recipes = map[string]func() error{
+		"httpserver":    func() error { return besideHTTPServer(addr) },
+		"two listeners": func() error { return twoListeners(setting("TLS_ADDR"), addr) },
+		"framework":     func() error { return underFramework(newDaemon(), addr) },
+		"udp":           func() error { return runDaemon(addUDPServer, addr) },
+		"tcp":           func() error { return runDaemon(addTCPServer, addr) },
+		"worker":        func() error { return runDaemon(addQueue, addr) },
+	}
+}
+
+func newDaemon() *daemon.Server {
+	self := daemon.New(daemon.Config{Product: product, Version: version, Keys: []string{keyFile}})
+	configureEngine(&self.Upgrade)
+	self.OnStop(func(context.Context) error {
+		announce("closes its database")
+		return nil
+	})
+	return self
+}
+
+// runDaemon runs the server that add creates.
+func runDaemon(add func(self *daemon.Server, addr string) error, addr string) error {
+	self := newDaemon()
+	must(add(self, addr))
+
+	if on("PANICS") {
+		announce("crashes")
+		panic("this release crashes")
+	}
+	if on("BROKEN") {
+		self.Serving = func() error { return errors.New("this release fails") }
+	}
+	return self.Run(context.Background())
+}
+
+// announce logs the line "VERSION state", and blocks while this version has that state.
+func announce(state string) {
+	log.Print(stateFile(state))
+	awaitRemoval(stateFile(state))
+}
 
 // answer returns the reply to a query. It is slow on purpose, so that queries are in flight during a restart.
 func answer(query []byte) []byte {
@@ -38,11 +82,16 @@ func handle(c net.Conn) {
 // A queue has the methods of River's client. It is always in the middle of a job.
 type queue struct{ stopping, stopped chan struct{} }
 
+func addQueue(self *daemon.Server, _ string) error {
+	addWorker(self, queue{stopping: make(chan struct{}), stopped: make(chan struct{})})
+	return nil
+}
+
 func (q queue) Start(context.Context) error {
 	go func() {
 		defer close(q.stopped)
 		<-q.stopping
-		pause("finishes its job")
+		announce("finishes its job")
 	}()
 	return nil
 }
@@ -58,8 +107,8 @@ func (q queue) Stopped() <-chan struct{} { return q.stopped }
 // besideHTTPServer serves UDP beside an HTTP server of package httpserver. Its Stop closes the socket,
 // as the Shutdown of a DNS server does, and the listener of the HTTP server too.
 func besideHTTPServer(addr string) error {
-	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
-	configure(&self.Upgrade)
+	self := newHTTPServer()
+	configureEngine(&self.Upgrade)
 	must(self.Boot())
 
 	packets, udpErr := self.Sockets.ListenPacket(context.Background(), "udp", addr)
@@ -85,7 +134,7 @@ func besideHTTPServer(addr string) error {
 		<-returned
 
 		err := errors.Join(packets.Close(), listener.Close())
-		pause("closes its database")
+		announce("closes its database")
 		return err
 	}
 	return self.Serve(context.Background(), &http.Server{Handler: http.HandlerFunc(serveHTTP)}, listener)
@@ -126,15 +175,15 @@ func serveInFramework(self *daemon.Server, addr string) error {
 		return err
 	}
 
-	if flaw == "fails" {
+	if on("BROKEN") {
 		return nil // this release returns without serving
 	}
 	return srv.Serve(listener)
 }
 
 // twoListeners serves TLS on addr and plain HTTP on plainAddr. It uses the packages flag and log/slog.
-func twoListeners(addr, plainAddr string) {
-	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
+func twoListeners(addr, plainAddr string) error {
+	self := newHTTPServer()
 
 	flag.Bool("debug", false, "a flag of the application")
 	flag.Parse()
@@ -143,6 +192,6 @@ func twoListeners(addr, plainAddr string) {
 	}
 
 	logAsJSON(self)
-	configure(&self.Upgrade)
-	must(serveTLSAndPlain(self, &http.Server{Addr: addr, Handler: http.HandlerFunc(serveHTTP)}, plainAddr))
+	configureEngine(&self.Upgrade)
+	return serveTLSAndPlain(self, &http.Server{Addr: addr, Handler: http.HandlerFunc(serveHTTP)}, plainAddr)
 }

@@ -1,7 +1,5 @@
 //go:build linux
 
-// Command notes is a small server with an SQLite database in WAL mode, which it accesses through the sqlite3 command.
-// Its tests take it through upgrades, migrations and failures. It also compiles with the oldest library version.
 package main
 
 import (
@@ -18,17 +16,14 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
-	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// stamp holds the version. The tests patch it in each copy of the binary.
-var stamp = "<version 1.0.0  >"
-
-var version = strings.TrimSpace(stamp[9:16])
+// With the setting NOTES, the server keeps notes in the SQLite database DATA, in WAL mode. It accesses that through the
+// sqlite3 command.
 
 // release returns the schema version and the flaw that the test has configured for this version.
 func release() (schema int, flaw string) {
-	text, err := os.ReadFile(filepath.Join(os.Getenv("RELEASES"), version))
+	text, err := os.ReadFile(filepath.Join(setting("RELEASES"), version))
 	must(err)
 	fmt.Sscan(string(text), &schema, &flaw)
 	return schema, flaw
@@ -39,7 +34,8 @@ func query(path, statements string) (string, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, "notes.db")
 	}
-	out, err := exec.Command("sqlite3", "-bail", path, ".dbconfig no_ckpt_on_close on", ".timeout 60000", statements).CombinedOutput()
+	sqlite := exec.Command("sqlite3", "-bail", path, ".dbconfig no_ckpt_on_close on", ".timeout 60000", statements)
+	out, err := sqlite.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %s", statements, err, out)
 	}
@@ -69,16 +65,13 @@ func migrate(path string, to int) {
 	}
 }
 
-func main() {
-	self := httpserver.New(httpserver.Config{Product: "notes", Version: version, Keys: []string{os.Getenv("KEY")}})
+// configureNotes sets the data hooks that the setting HOOKS names.
+func (a *app) configureNotes() {
 	schema, flaw := release()
-	path := os.Getenv("DATA")
-	hooks := os.Getenv("HOOKS")
-	self.Data.Path = path
-	self.Upgrade.MinHealthy = 100 * time.Millisecond
+	hooks := setting("HOOKS")
 
 	if strings.Contains(hooks, "check") {
-		self.Data.Check = func(path string) error {
+		a.data.Check = func(path string) error {
 			stored, err := schemaOf(path)
 			if stored > schema {
 				return fmt.Errorf("%w: they have schema %d", datacopy.ErrUnreadable, stored)
@@ -87,14 +80,18 @@ func main() {
 		}
 	}
 	if strings.Contains(hooks, "format") {
-		self.Data.Format = func(path string) (string, error) { return query(path, "pragma user_version") }
+		a.data.Format = func(path string) (string, error) { return query(path, "pragma user_version") }
 	}
 
 	if flaw == "names-no-data" {
-		self.Data = datacopy.Config{}
+		*a.data = datacopy.Config{}
 	}
+}
 
-	must(self.Boot())
+// openNotes migrates the database, and then shows the flaw of this version.
+func (a *app) openNotes() {
+	schema, flaw := release()
+	path := setting("DATA")
 	migrate(path, schema)
 	log.Println("opened by", version)
 
@@ -104,10 +101,10 @@ func main() {
 	case "hangs":
 		time.Sleep(time.Hour)
 	case "unready":
-		self.Upgrade.Ready = func(context.Context) error { return errors.New("this release is no good") }
+		a.engine.Ready = func(context.Context) error { return errors.New("this release is no good") }
 	}
 
-	must(self.ListenAndServe(&http.Server{Addr: os.Getenv("ADDR"), Handler: notesHandler(path, schema)}))
+	a.srv.Handler = notesHandler(path, schema)
 }
 
 // notesHandler lists the notes in the database at path, or adds one. A request can also make the server crash.
@@ -127,11 +124,5 @@ func notesHandler(path string, schema int) http.HandlerFunc {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 		fmt.Fprintln(w, version, answer)
-	}
-}
-
-func must(err error) {
-	if err != nil {
-		log.Fatal(version, ": ", err)
 	}
 }
