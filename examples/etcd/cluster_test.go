@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"flag"
 	"net/http"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,29 +12,17 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 
-	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 )
 
-func TestMain(m *testing.M) {
-	proctest.Guard()
-	flag.Parse()
-	proctest.Overlap(4)
-	os.Exit(m.Run())
-}
+var builds = &servertest.Builds{Product: "etcdkv", Package: ".", Variables: []string{"main.fault"}}
+
+func TestMain(m *testing.M) { servertest.Main(m, 4, builds) }
 
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-func addresses(t *testing.T) func() string {
-	return func() string {
-		l := proctest.Listen(t)
-		check(t, freeport.Release(l))
-		return l.Addr().String()
 	}
 }
 
@@ -62,7 +48,7 @@ type embedded struct {
 
 // planEmbedded returns three members that have not started.
 func planEmbedded(t *testing.T) (all []*embedded) {
-	nodes, err := planNodes(t.TempDir(), addresses(t))
+	nodes, err := planNodes(t.TempDir())
 	check(t, err)
 	isolated := new(atomic.Pointer[embedded])
 	for _, n := range nodes {

@@ -4,15 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	etcdversion "go.etcd.io/etcd/api/v3/version"
@@ -22,8 +18,7 @@ import (
 )
 
 const (
-	demoOld, demoNew = "1.0.0", "1.1.0"
-	demoArchive      = "./etcdkv-" + demoNew + ".zip"
+	demoOld, demoNew = show.Old, show.New
 	demoPatience     = 3 * time.Minute
 )
 
@@ -31,95 +26,55 @@ const (
 type demo struct {
 	show.Scene
 	fault string // the fault built into the new version
-	link  func(ctx context.Context, path, version, fault string) error
-	addr  func() string
 
-	nodes  []*node
-	load   *load
-	status api.Status // the latest status
+	nodes   []*node
+	load    *load
+	status  api.Status // the latest status
+	outcome show.Outcome
 }
 
-// exitAfterDemo runs the demo if args ask for it, and otherwise returns.
-func exitAfterDemo(args []string) {
-	if len(args) == 0 || args[0] != "demo" {
-		return
-	}
-
-	flags := flag.NewFlagSet("etcdkv demo", flag.ExitOnError)
-	broken := flags.String("break", "", "install a bad release: LEADING fails as the leader, APPLY damages its replica")
-	flags.Parse(args[1:])
-	d := &demo{fault: strings.ToUpper(*broken), addr: freeAddresses()}
-	if flags.NArg() > 0 || !slices.Contains([]string{"", faultLeading, faultApply}, d.fault) {
-		fmt.Fprintf(os.Stderr, "error: unknown arguments %q; usage: etcdkv demo [--break LEADING|APPLY]\n", args[1:])
-		os.Exit(2)
-	}
-
-	dir, err := os.MkdirTemp("", "etcdkv-demo-")
-	must(err)
-	d.Scene = show.Scene{Out: os.Stdout, Dir: dir, Module: "examples/etcd"}
-	d.link = func(ctx context.Context, path, version, fault string) error {
-		return d.Build(ctx, path, ".", "main.version="+version, "main.fault="+fault)
-	}
-
-	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err = d.run(ctx)
-	show.AwaitInterrupt(ctx, err)
-	d.stop()
-
-	// The files are kept after a failure, but not after an interrupt.
-	if err != nil && ctx.Err() == nil {
-		d.Say("✗", "%v\n  The logs are in %s.", err, dir)
-		os.Exit(1)
-	}
-	must(errors.Join(os.RemoveAll(dir), context.Cause(ctx)))
-	os.Exit(0)
+func init() {
+	d := newDemo()
+	cmd := d.NewCommand("Build two versions, run a cluster of the first, and let it upgrade itself", "", d.tell)
+	cmd.Flags().StringVar(&d.fault, "break", "",
+		"install a bad release: LEADING fails as the leader, APPLY damages its replica")
+	show.RunIfAsked(d.Product, cmd)
 }
 
-// run runs the demo, and returns nil if the release was accepted or rolled back as expected. Call stop afterwards.
-func (d *demo) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{d.build, d.start, d.upgrade, d.verify} {
-		if err := step(ctx); err != nil {
-			return err
-		}
+func newDemo() *demo { return &demo{Scene: show.Scene{Product: "etcdkv", Module: "examples/etcd"}} }
+
+// tell returns the story, which succeeds if the release is accepted or rolled back as expected.
+func (d *demo) tell() (show.Story, error) {
+	d.fault = strings.ToUpper(d.fault)
+	if !slices.Contains([]string{"", faultLeading, faultApply}, d.fault) {
+		return show.Story{}, fmt.Errorf("--break %s: use %s or %s", d.fault, faultLeading, faultApply)
 	}
-	return nil
+	return show.Story{
+		Setup:   []show.Step{d.build},
+		Steps:   []show.Step{d.start, d.upgrade, d.verify},
+		Stop:    d.stop,
+		Summary: &d.outcome,
+	}, nil
 }
 
 func (d *demo) build(ctx context.Context) error {
 	begin := time.Now()
-	d.Binary = filepath.Join(d.Dir, "etcdkv")
-	if err := d.link(ctx, d.Binary, demoOld, ""); err != nil {
-		return err
-	}
-	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "etcdkv")
-	if err := d.link(ctx, next, demoNew, d.fault); err != nil {
+	if err := d.BuildVersions(ctx, d.Product, ".", "main.fault="+d.fault); err != nil {
 		return err
 	}
 	d.Say("✓", "built     etcdkv %s and %s with etcd %s in %s",
 		demoOld, demoNew, etcdversion.Version, show.Took(begin))
-	for _, args := range [][]string{
-		{"upgrade", "keygen", "--no-password", "--out", "release"},
-		{"upgrade", "pack", "--stored", "--version", demoNew, "--counter", "2", "--out", demoArchive, "release"},
-		{"upgrade", "sign", "--key", "release.key", demoArchive},
-	} {
-		if err := d.Quiet(ctx, args...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return d.Sign(ctx, d.Quiet, "--stored")
 }
 
 func (d *demo) start(ctx context.Context) error {
-	binary, err := os.ReadFile(d.Binary)
-	if err != nil {
-		return err
-	}
-	d.nodes, err = planNodes(d.Dir, d.addr)
+	var err error
+	d.nodes, err = planNodes(d.Dir)
 	if err != nil {
 		return err
 	}
 	for _, n := range d.nodes {
-		if err := errors.Join(os.Mkdir(n.dir, 0o700), os.WriteFile(n.binary(), binary, 0o755), n.start()); err != nil {
+		if err := errors.Join(os.Mkdir(n.dir, 0o700), show.CopyFile(d.Binary, n.binary()), n.start()); err != nil {
 			return err
 		}
 	}
@@ -146,7 +101,7 @@ func (d *demo) upgrade(ctx context.Context) error {
 			return err
 		}
 	}
-	err := d.Command(ctx, "upgrade", demoArchive, "--yes")
+	err := d.Command(ctx, "upgrade", d.Archive(), "--yes")
 	switch {
 	case d.fault == "" && err != nil:
 		return err
@@ -165,7 +120,7 @@ func (d *demo) upgrade(ctx context.Context) error {
 // awaitAll waits until no run is in progress, and all members are healthy and have that version.
 func (d *demo) awaitAll(ctx context.Context, version string) error {
 	unsettled := func(m api.StatusMember) bool { return !m.Healthy || m.URL == "" || m.OnTrial }
-	for end := time.Now().Add(demoPatience); ctx.Err() == nil; time.Sleep(time.Second) {
+	return show.Await(ctx, demoPatience, time.Second, func() error {
 		out, err := d.Prepare(ctx, "upgrade", "status", "-o", "json").Output()
 		var s api.Status
 		if json.Unmarshal(out, &s) == nil && s.Status != "working" && s.Versions[version] == len(d.nodes) &&
@@ -173,21 +128,18 @@ func (d *demo) awaitAll(ctx context.Context, version string) error {
 			d.status = s
 			return nil
 		}
-		if time.Now().After(end) {
-			return errors.Join(fmt.Errorf("not all members serve %s; the status is:\n%s", version, out), err)
-		}
-	}
-	return context.Cause(ctx)
+		return errors.Join(fmt.Errorf("not all members serve %s; the status is:\n%s", version, out), err)
+	})
 }
 
 // verify looks for every acknowledged write in every replica, and compares the result with the status.
 func (d *demo) verify(ctx context.Context) error {
 	load := d.load
-	load.stop()
+	failures := load.Stop().Failures
 	fmt.Fprintf(d.Out, "\n%d writes acknowledged, the slowest after %.1f s; %d failed\n",
-		len(load.written), load.slowest.Seconds(), load.failed)
-	if load.failed > 0 {
-		d.Wrap("! ", "last failure: "+load.lastErr.Error())
+		len(load.written), load.slowest.Seconds(), len(failures))
+	if len(failures) > 0 {
+		d.Wrap("! ", "last failure: "+failures[len(failures)-1].Error())
 	}
 
 	var damaged, reported []string
@@ -224,7 +176,7 @@ func (d *demo) verify(ctx context.Context) error {
 	}
 
 	run := d.status.Run
-	failedAsLeader := run != nil && run.RollbackOf != nil && load.failed > 0
+	failedAsLeader := run != nil && run.RollbackOf != nil && len(failures) > 0
 	if d.fault == faultLeading && !failedAsLeader {
 		return errors.New("the bad release was stopped, but not as the leader")
 	}
@@ -233,7 +185,7 @@ func (d *demo) verify(ctx context.Context) error {
 
 func (d *demo) stop() {
 	if d.load != nil {
-		d.load.stop()
+		d.load.Stop()
 	}
 	for _, n := range d.nodes {
 		if n.process != nil {

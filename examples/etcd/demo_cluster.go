@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -13,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/localca"
 )
 
@@ -26,15 +23,20 @@ type node struct {
 }
 
 // planNodes writes a certificate into dir, and returns the command lines of three members.
-func planNodes(dir string, free func() string) (nodes []*node, err error) {
+func planNodes(dir string) (nodes []*node, err error) {
+	ids := []string{"m1", "m2", "m3"}
+	free, err := show.FreeAddresses(4 * len(ids))
+	if err != nil {
+		return nil, err
+	}
 	var hosts []net.IP // localca adds 127.0.0.1, which etcd checks as the address that a peer connects from
 	addr := func() string {
-		a := free()
+		a := free[0]
+		free = free[1:]
 		host, _, _ := net.SplitHostPort(a)
 		hosts = append(hosts, net.ParseIP(host))
 		return a
 	}
-	ids := []string{"m1", "m2", "m3"}
 	var members []string
 	for _, id := range ids {
 		members = append(members, id+"="+addr())
@@ -78,20 +80,4 @@ func writeCertificate(caFile, certFile, keyFile string, hosts []net.IP) error {
 	cert, key, err := ca.Issue("etcdkv demo", nil, hosts)
 	return errors.Join(err,
 		os.WriteFile(caFile, ca.PEM(), 0o600), os.WriteFile(certFile, cert, 0o600), os.WriteFile(keyFile, key, 0o600))
-}
-
-// freeAddresses returns a generator of unused loopback addresses. The ports are below the ephemeral range, so that no
-// outgoing connection takes one during a restart. If no port is free, the member fails when it starts.
-func freeAddresses() func() string {
-	port := 10_000 + rand.IntN(9_000)
-	return func() (addr string) {
-		for range 100 {
-			port++
-			addr = fmt.Sprint("127.0.0.1:", port)
-			if l, err := net.Listen("tcp", addr); err == nil && freeport.Release(l) == nil {
-				break
-			}
-		}
-		return addr
-	}
 }

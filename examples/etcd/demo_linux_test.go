@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,14 +14,9 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
-
-var linked = sync.OnceValues(func() (*linktest.Binary, error) {
-	return linktest.Link(".", nil, "main.version", "main.fault")
-})
 
 // runDemo runs the demo, which checks versions, replicas and status, and expects the texts in its output. The members
 // keep running. Its callers are not parallel, to leave the processors to one cluster.
@@ -30,13 +24,18 @@ func runDemo(t *testing.T, fault string, texts ...string) *demo {
 	if testing.Short() {
 		t.Skip("runs servers")
 	}
-	linkedBinary, err := linked()
-	check(t, err)
 	out := showtest.NewOutput(t)
-	d := &demo{Scene: show.Scene{Out: out, Dir: t.TempDir()}, fault: fault, addr: addresses(t)}
-	d.link = func(_ context.Context, path, version, fault string) error {
-		return linkedBinary.Write(path, map[string]string{"main.version": version, "main.fault": fault})
+	d := newDemo()
+	d.fault = fault
+	d.Out = out
+	d.Dir = t.TempDir()
+	d.Binary = filepath.Join(d.Dir, d.Product)
+	d.Link = func(path string, values ...string) error {
+		builds.Write(t, path, strings.TrimPrefix(values[0], "main.version="), values[1:]...)
+		return nil
 	}
+	story, err := d.tell()
+	check(t, err)
 	t.Cleanup(func() {
 		t.Log(out.Text())
 		for _, n := range d.nodes {
@@ -48,7 +47,7 @@ func runDemo(t *testing.T, fault string, texts ...string) *demo {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*showtest.Patience)
 	defer cancel()
-	check(t, d.run(ctx))
+	check(t, show.RunSteps(ctx, slices.Concat(story.Setup, story.Steps)...))
 	for _, text := range texts {
 		if !strings.Contains(out.Text(), text) {
 			t.Errorf("the output lacks %q", text)
@@ -59,8 +58,9 @@ func runDemo(t *testing.T, fault string, texts ...string) *demo {
 
 func TestUpgrade(t *testing.T) {
 	// On a busy machine, a leadership transfer can time out, and with it one write of each client.
-	if d := runDemo(t, ""); d.status.Status != "finished" || d.load.failed > len(d.nodes) {
-		t.Errorf("the run is %s, and %d writes failed", d.status.Status, d.load.failed)
+	d := runDemo(t, "")
+	if failed := len(d.load.Stop().Failures); d.status.Status != "finished" || failed > len(d.nodes) {
+		t.Errorf("the run is %s, and %d writes failed", d.status.Status, failed)
 	}
 }
 

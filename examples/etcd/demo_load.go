@@ -10,54 +10,42 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// A load is one client for each member, which writes new keys and never retries. Read its results after stop.
+// A load is one client for each member, which writes new keys and never retries. Read its results after Stop.
 type load struct {
-	stop func()
+	*show.Load
 
 	mu      sync.Mutex
 	written map[string]string // acknowledged
-	failed  int
-	lastErr error
 	slowest time.Duration
 }
 
 func startLoad(ctx context.Context, nodes []*node, pause time.Duration) *load {
-	var clients sync.WaitGroup
-	running, cancel := context.WithCancel(ctx)
-	l := &load{written: map[string]string{}}
-	l.stop = func() {
-		cancel()
-		clients.Wait()
-	}
-
+	l := &load{Load: show.NewLoad(ctx), written: map[string]string{}}
 	client := show.Client(true, nil)
 	for _, node := range nodes {
-		clients.Go(func() {
-			for i := 0; running.Err() == nil; i++ {
-				key := fmt.Sprint(node.id, "-", i)
-				value := fmt.Sprint("value ", i)
-				begin := time.Now()
-				err := node.api.Call(ctx, client, http.MethodPut, "/"+key, value, nil)
-				l.record(key, value, begin, err)
-				time.Sleep(pause)
+		writes := 0
+		l.Add(pause, func() error {
+			key := fmt.Sprint(node.id, "-", writes)
+			value := fmt.Sprint("value ", writes)
+			writes++
+
+			begin := time.Now()
+			err := node.api.Call(ctx, client, http.MethodPut, "/"+key, value, nil)
+			if err == nil {
+				l.record(key, value, time.Since(begin))
 			}
+			return err
 		})
 	}
 	return l
 }
 
-// record counts the result of a write that started at begin.
-func (l *load) record(key, value string, begin time.Time, err error) {
+// record remembers an acknowledged write.
+func (l *load) record(key, value string, took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-
-	if err != nil {
-		l.failed++
-		l.lastErr = err
-		return
-	}
 	l.written[key] = value
-	l.slowest = max(l.slowest, time.Since(begin))
+	l.slowest = max(l.slowest, took)
 }
 
 // wrong counts the acknowledged writes that are missing or different in values.

@@ -1,5 +1,5 @@
 // Command etcdkv is a key-value server that embeds etcd and upgrades itself, one member at a time. Try "go run . demo".
-// docs/reference/backends.md lists its limits. In your own server, leave out exitAfterDemo and withDemoFault.
+// docs/reference/backends.md lists its limits. In your own server, leave out withDemoFault.
 //
 //	main.go                                the wiring
 //	store.go, membership.go, replica.go    the adapters
@@ -21,7 +21,6 @@ var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
 
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "etcdkv", Version: version})
-	exitAfterDemo(os.Args[1:])
 	opts, err := parseFlags(os.Args[1:])
 	must(err)
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -17,19 +16,12 @@ func TestRehearse(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs servers")
 	}
-	linkedBinary, err := linked()
-	check(t, err)
-	binary := func(version string) string {
-		path := filepath.Join(t.TempDir(), "etcdkv")
-		check(t, linkedBinary.Write(path, map[string]string{"main.version": version}))
-		return path
-	}
 	client, acknowledged := show.Client(true, nil), load{written: map[string]string{}}
 	put := func(ctx context.Context, addr, key string) error {
 		return (&show.Caller{URL: "http://" + addr}).Call(ctx, client, http.MethodPut, "/"+key, key, nil)
 	}
 	upgradetest.Rehearse(t, upgradetest.Rehearsal{
-		Old: binary("1.0.0"), New: binary("1.1.0"), Members: 3,
+		Old: builds.Binary(t, "1.0.0"), New: builds.Binary(t, "1.1.0"), Members: 3,
 		Args: []string{
 			"-id={member}", "-http={addr}", "-upgrade-addr={host}:7081", "-members={peers:{member}={host}:2380}",
 			"-ca={certs}/ca.pem", "-cert={certs}/member.pem", "-key={certs}/member.key",

@@ -79,7 +79,7 @@ func (c *cost) beyondIdle(name string, do func()) {
 func (c *cost) upgrade(version string) {
 	ctx, operator := c.b.Context(), c.members[0]
 	c.beyondIdle("stage", func() {
-		if out, err := operator.command(ctx, "stage", release(version)).CombinedOutput(); err != nil {
+		if out, err := operator.command(ctx, "stage", builds.Archive(c.b, version)).CombinedOutput(); err != nil {
 			c.b.Fatalf("stage: %v\n%s", err, out)
 		}
 	})

@@ -77,7 +77,7 @@ func TestFailoverLosesCommits(t *testing.T) {
 	check(t, err)
 	t.Cleanup(func() { check(t, replica.Close()) })
 	check(t, replica.Stop())
-	m1.do("stage", release(v2))
+	m1.do("stage", builds.Archive(t, v2))
 	check(t, replica.TakeOver(t.Context(), pg))
 
 	for _, m := range f.members {
@@ -122,12 +122,12 @@ func TestNothingIsLeftInTheDatabase(t *testing.T) {
 		archives = `SELECT coalesce(digest, 'unfinished') FROM leaderlast.upgrade_archives WHERE fleet = $1`
 	)
 	digest := func(version string) string {
-		d, err := show.FileDigest(release(version))
+		d, err := show.FileDigest(builds.Archive(t, version))
 		check(t, err)
 		return d
 	}
 	m1, m2 := f.members[0], f.members[1]
-	m1.do("stage", release(v2))
+	m1.do("stage", builds.Archive(t, v2))
 	holds(archives, digest(v2))
 	holds(owners, "m1", "m2", "m3", "m4")
 	m1.do("unstage")

@@ -4,11 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
-	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -16,14 +12,12 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 const (
-	demoOld     = "1.0.0"
-	demoNew     = "1.1.0"
-	demoArchive = "./shop-" + demoNew + ".zip"
+	demoOld = show.Old
+	demoNew = show.New
 
 	demoPatience = 3 * time.Minute // time limit of each wait
 )
@@ -35,7 +29,6 @@ var demoZones = []string{"a", "b", "c"}
 type demo struct {
 	show.Scene
 	size        int
-	json        bool
 	databaseURL string // the URL from --database
 	waves       string // as for upgrade start; "" for one at a time
 	broken      string // the fault from --break, if any
@@ -44,42 +37,16 @@ type demo struct {
 	servers     []*server
 	killed      *server
 	balancer    balancer
-	load        *load // nil unless clients are running
+	load        *show.Load // nil until the clients start
 	supervisors sync.WaitGroup
 	sum         summary
+
+	// running is the context of the balancer, the supervisors and the clients.
+	running     context.Context
+	stopRunning context.CancelFunc
 }
 
-// run runs the demo, except for the final report. It stops all processes before it returns.
-func (d *demo) run(parent context.Context) {
-	ctx, cancel := context.WithCancel(parent)
-	var err error
-	steps := []func(context.Context) error{d.prepare, d.build, d.sign, d.start}
-	if d.fixedMembership() {
-		steps = append(steps, d.supervise, d.roll, d.verify)
-	} else {
-		steps = append(steps, d.begin, d.disturb, d.finish, d.restartKilled, d.verify)
-	}
-	for _, step := range steps {
-		if err = step(ctx); err != nil {
-			d.sum.problem("%v", err)
-			break
-		}
-	}
-	show.AwaitInterrupt(parent, err)
-	cancel()
-	d.clean(parent.Err() != nil)
-}
-
-// prepare creates the demo's directory and database.
-func (d *demo) prepare(ctx context.Context) (err error) {
-	d.Dir, err = os.MkdirTemp("", "shop-demo-")
-	if err != nil {
-		return err
-	}
-	d.sum.Dir = d.Dir
-	d.Binary = filepath.Join(d.Dir, "shop")
-	d.Module = "examples/fleet"
-
+func (d *demo) openDatabase(ctx context.Context) error {
 	if err := d.database.open(ctx, d.databaseURL); err != nil {
 		return err
 	}
@@ -90,11 +57,7 @@ func (d *demo) prepare(ctx context.Context) (err error) {
 // build builds the old and the new version.
 func (d *demo) build(ctx context.Context) error {
 	begin := time.Now()
-	if err := d.Build(ctx, d.Binary, ".", "main.version="+demoOld); err != nil {
-		return err
-	}
-	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "shop")
-	values := []string{"main.version=" + demoNew}
+	var values []string
 	kind := faults.Start
 	fault := "ends as soon as it serves"
 	if d.broken == breakErrors {
@@ -104,7 +67,7 @@ func (d *demo) build(ctx context.Context) error {
 	if d.broken != "" {
 		values = append(values, "main.spoilt="+string(kind))
 	}
-	if err := d.Build(ctx, next, ".", values...); err != nil {
+	if err := d.BuildVersions(ctx, "shop", ".", values...); err != nil {
 		return err
 	}
 	d.Say("✓", "built     shop %s and %s from source in %s", demoOld, demoNew, show.Took(begin))
@@ -114,27 +77,15 @@ func (d *demo) build(ctx context.Context) error {
 	return nil
 }
 
-// sign creates a release key and a signed archive of the new version.
 func (d *demo) sign(ctx context.Context) error {
-	return d.operate(ctx,
-		[]string{"keygen", "--no-password", "--out", "release"},
-		[]string{"pack", "--version", demoNew, "--counter", "2", "--out", demoArchive, "release"},
-		[]string{"sign", "--key", "release.key", demoArchive})
-}
-
-// operate runs "upgrade" subcommands in order, and prints each with its output.
-func (d *demo) operate(ctx context.Context, commands ...[]string) error {
-	for _, args := range commands {
-		if err := d.Command(ctx, append([]string{"upgrade"}, args...)...); err != nil {
-			return err
-		}
-	}
+	err := d.Sign(ctx, d.Command)
 	fmt.Fprintln(d.Out)
-	return nil
+	return err
 }
 
 // start runs the fleet and its clients.
 func (d *demo) start(ctx context.Context) error {
+	d.running, d.stopRunning = context.WithCancel(ctx)
 	for range d.size {
 		s, err := d.add(ctx)
 		if err != nil {
@@ -152,7 +103,7 @@ func (d *demo) start(ctx context.Context) error {
 	if d.broken == breakErrors { // the canary needs enough traffic in a fleet of any size
 		clients = d.size
 	}
-	d.load = startLoad(clients, 100*time.Millisecond, func() error { return d.balancer.order(ctx) })
+	d.load = startLoad(d.running, clients, 100*time.Millisecond, func() error { return d.balancer.order(d.running) })
 	d.Say("✓", "ordering  %d clients that never try again, through a balancer that asks /healthz every %v", clients,
 		checkEvery)
 	_, err := d.awaitStatus(ctx, "not all servers have joined", func(s upgrade.Status) bool { return s.Versions[demoOld] == d.size })
@@ -172,10 +123,11 @@ func (d *demo) add(ctx context.Context) (s *server, err error) {
 	if d.fixedMembership() {
 		s.zone = demoZones[len(d.servers)%len(demoZones)]
 	}
-	s.addr, err = freeAddress()
+	addrs, err := show.FreeAddresses(1)
 	if err != nil {
 		return nil, err
 	}
+	s.addr = addrs[0]
 	if err := errors.Join(s.install(d.Binary, filepath.Join(d.Dir, "release.pub")), s.start()); err != nil {
 		return nil, err
 	}
@@ -183,13 +135,13 @@ func (d *demo) add(ctx context.Context) (s *server, err error) {
 	if err := s.process.Await(ctx, demoPatience, s.health); err != nil {
 		return nil, fmt.Errorf("%s does not serve: %w", id, err)
 	}
-	d.balancer.add(ctx, s)
+	d.balancer.add(d.running, s)
 	return s, nil
 }
 
 // begin starts an upgrade that pauses after the first server, so that the next step does not interrupt a turn.
 func (d *demo) begin(ctx context.Context) error {
-	return d.operate(ctx, []string{"stage", demoArchive}, []string{"start", "--pause-after", "1"})
+	return d.Operate(ctx, []string{"stage", d.Archive()}, []string{"start", "--pause-after", "1"})
 }
 
 // disturb kills a server that still waits for its turn, and adds one.
@@ -231,7 +183,7 @@ func (d *demo) disturb(ctx context.Context) error {
 
 // finish resumes the upgrade and waits for its end.
 func (d *demo) finish(ctx context.Context) error {
-	if err := d.operate(ctx, []string{"resume"}, []string{"status", "--watch"}); err != nil {
+	if err := d.Operate(ctx, []string{"resume"}, []string{"status", "--watch"}); err != nil {
 		return err
 	}
 	_, err := d.awaitEnd(ctx)
@@ -272,7 +224,7 @@ func (d *demo) restartKilled(ctx context.Context) error {
 
 // awaitStatus polls the first server until its status satisfies the condition. problem is the error text for a timeout.
 func (d *demo) awaitStatus(ctx context.Context, problem string, is func(upgrade.Status) bool) (s upgrade.Status, err error) {
-	err = await(ctx, demoPatience, func() (err error) {
+	err = show.Await(ctx, demoPatience, 250*time.Millisecond, func() (err error) {
 		if s, err = d.servers[0].status(ctx); err == nil && !is(s) {
 			return errors.New(problem)
 		}
@@ -281,37 +233,20 @@ func (d *demo) awaitStatus(ctx context.Context, problem string, is func(upgrade.
 	return s, err
 }
 
-// clean stops the servers and the database. It removes the demo's files, unless they are needed to debug a failure.
-func (d *demo) clean(interrupted bool) {
-	if d.load != nil {
-		d.load.stop()
+// stop stops the clients, the servers and the database.
+func (d *demo) stop() {
+	if d.stopRunning != nil {
+		d.stopRunning()
 	}
 	d.balancer.checks.Wait()
 	d.supervisors.Wait()
+
 	var stopping sync.WaitGroup
 	for _, s := range d.servers {
 		stopping.Go(s.process.Stop)
 	}
 	stopping.Wait()
 	if err := d.database.close(); err != nil {
-		d.sum.problem("%v", err)
+		d.sum.Problem("%v", err)
 	}
-	d.sum.OK = len(d.sum.Problems) == 0
-	if d.sum.OK || interrupted || len(d.servers) == 0 {
-		os.RemoveAll(d.Dir)
-	} else {
-		d.Say("✗", "left for a look: %s", d.Dir)
-	}
-}
-
-// freeAddress returns an unused loopback address. Its port is below the ephemeral range, so that no outgoing connection
-// takes it while the server is down.
-func freeAddress() (addr string, err error) {
-	for range 100 {
-		var l net.Listener
-		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(10_000))); err == nil {
-			return l.Addr().String(), freeport.Release(l)
-		}
-	}
-	return "", fmt.Errorf("find a free port: %w", err)
 }

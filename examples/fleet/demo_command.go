@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -31,51 +31,46 @@ func commands(self *httpserver.Server) int {
 }
 
 func demoCommand() *cobra.Command {
-	d := &demo{sum: summary{Problems: []string{}}}
-	cmd := &cobra.Command{
-		Use:   "demo",
-		Short: "Build two versions, run a fleet of the first, and let it upgrade itself to the second",
-		Long: "Builds two versions of this server from source, starts a PostgreSQL and a fleet of real processes on\n" +
-			"loopback, and upgrades the fleet while clients keep placing orders. Meanwhile one server is killed\n" +
-			"and one is added. The one that was killed comes back afterwards, and catches up automatically. Exits\n" +
-			"0 only if everything went as promised. Needs Go, and the PostgreSQL binaries or --database.\n\n" +
-			"With --waves or --break nobody is killed or added. With --break START the new version ends as soon as\n" +
-			"it serves. With --break ERRORS it is ready, but answers every order with 500. In both cases, 0 means\n" +
+	d := &demo{Scene: show.Scene{Product: "shop", Module: "examples/fleet"}}
+	cmd := d.NewCommand("Build two versions, run a fleet of the first, and let it upgrade itself to the second",
+		"Builds two versions of this server from source, starts a PostgreSQL and a fleet of real processes on\n"+
+			"loopback, and upgrades the fleet while clients keep placing orders. Meanwhile one server is killed\n"+
+			"and one is added. The one that was killed comes back afterwards, and catches up automatically. Exits\n"+
+			"0 only if everything went as promised. Needs Go, and the PostgreSQL binaries or --database.\n\n"+
+			"With --waves or --break nobody is killed or added. With --break START the new version ends as soon as\n"+
+			"it serves. With --break ERRORS it is ready, but answers every order with 500. In both cases, 0 means\n"+
 			"that the canary has rolled back and no other member was changed.",
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return d.execute(cmd) },
-	}
+		d.tell)
 
 	flags := cmd.Flags()
 	flags.IntVar(&d.size, "members", 5, "servers at the beginning: 3 to 50")
 	flags.StringVar(&d.waves, "waves", "", "upgrade in waves of these `SIZES`, such as 1,10%,50%")
 	flags.StringVar(&d.broken, "break", "", "what is to go wrong: "+breakErrors+", "+breakStart)
-	flags.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
+	flags.BoolVar(&d.JSON, "json", false, "print the summary as one JSON object, and nothing else")
 	flags.StringVar(&d.databaseURL, "database", "",
 		"`URL` of a PostgreSQL to use, in which the demo makes a schema and drops it again")
 	return cmd
 }
 
-// execute validates the flags, runs the demo, and prints its report.
-func (d *demo) execute(cmd *cobra.Command) error {
+// tell validates the flags, and returns the story that they select.
+func (d *demo) tell() (show.Story, error) {
 	if d.size < 3 || d.size > 50 {
-		return fmt.Errorf("--members %d: a demo has 3 to 50", d.size)
+		return show.Story{}, fmt.Errorf("--members %d: a demo has 3 to 50", d.size)
 	}
 	d.broken = strings.ToUpper(d.broken)
 	if d.broken != "" && d.broken != breakStart && d.broken != breakErrors {
-		return fmt.Errorf("--break %s: use %s or %s", d.broken, breakErrors, breakStart)
+		return show.Story{}, fmt.Errorf("--break %s: use %s or %s", d.broken, breakErrors, breakStart)
 	}
 
-	d.Out = cmd.OutOrStdout()
-	if d.json {
-		d.Out = io.Discard
+	steps := []show.Step{d.start, d.begin, d.disturb, d.finish, d.restartKilled, d.verify}
+	if d.fixedMembership() {
+		steps = []show.Step{d.start, d.supervise, d.roll, d.verify}
 	}
-	d.run(cmd.Context())
-
-	if err := cmd.Context().Err(); err != nil {
-		fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
-		cmd.SilenceErrors = true // the message above is enough
-		return err
-	}
-	return d.report(cmd.OutOrStdout())
+	return show.Story{
+		Setup:   []show.Step{d.openDatabase, d.build, d.sign},
+		Steps:   steps,
+		Stop:    d.stop,
+		Summary: &d.sum,
+		Print:   d.printSummary,
+	}, nil
 }

@@ -3,42 +3,18 @@ package main
 import (
 	"database/sql"
 	"errors"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"runtime"
 	"slices"
-	"syscall"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// startDemo starts the demo with a fake go command that supplies prebuilt binaries.
 func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	t.Helper()
-	shop, bin := binaryPath(t, v0), t.TempDir()
-	script := `#!/bin/sh
-for arg; do
-	case $last in
-	-o) out=$arg ;;
-	-ldflags) version=${arg##*main.version=} ;;
-	esac
-	last=$arg
-done
-case $version in
-*" -X main.spoilt=start") from=spoilt ;;
-*" -X main.spoilt=errors") from=errors ;;
-*) from=$version/bin/linux/` + runtime.GOARCH + `/shop ;;
-esac
-test -f faults.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$from" "$out"
-`
-	syscall.ForkLock.RLock()
-	err := os.WriteFile(filepath.Join(bin, "go"), []byte(script), 0o755)
-	syscall.ForkLock.RUnlock()
-	check(t, err)
-	return showtest.Start(t, shop, []string{"PATH=" + bin + ":" + os.Getenv("PATH")}, append([]string{"demo"}, args...)...)
+	env := []string{showtest.CachingPath(t, builds)}
+	return showtest.Start(t, builds.Binary(t, v0), env, append([]string{"demo"}, args...)...)
 }
 
 func TestDemo(t *testing.T) {

@@ -7,47 +7,17 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// A load is a group of clients that place orders continuously and never retry.
-type load struct {
-	end     chan struct{}
-	clients sync.WaitGroup
-
-	mu     sync.Mutex
-	sent   int
-	failed []error
-}
-
-// startLoad starts the given number of clients. Each calls order in a loop, with a pause between calls.
-func startLoad(clients int, pause time.Duration, order func() error) *load {
-	l := &load{end: make(chan struct{})}
+// startLoad starts clients that place orders and never retry.
+func startLoad(ctx context.Context, clients int, pause time.Duration, order func() error) *show.Load {
+	load := show.NewLoad(ctx)
 	for range clients {
-		l.clients.Go(func() {
-			for {
-				err := order()
-				l.mu.Lock()
-				l.sent++
-				if err != nil {
-					l.failed = append(l.failed, err)
-				}
-				l.mu.Unlock()
-				select {
-				case <-l.end:
-					return
-				case <-time.After(pause):
-				}
-			}
-		})
+		load.Add(pause, order)
 	}
-	return l
-}
-
-// stop waits for the orders in flight and returns the results. Call it only once.
-func (l *load) stop() (sent int, failed []error) {
-	close(l.end)
-	l.clients.Wait()
-	return l.sent, l.failed
+	return load
 }
 
 // order places an order with the server or load balancer at addr.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -13,8 +12,7 @@ import (
 
 // summary holds the results of the demo. --json prints it.
 type summary struct {
-	OK             bool            `json:"ok"`
-	Problems       []string        `json:"problems"`
+	show.Outcome
 	Members        []memberSummary `json:"members"`
 	Killed         string          `json:"killed"`
 	Added          string          `json:"added"`
@@ -29,7 +27,6 @@ type summary struct {
 	Orders         int             `json:"orders_stored"`
 	Status         string          `json:"status"`
 	FinalState     string          `json:"final_state"`
-	Dir            string          `json:"dir"`
 
 	Analysis *api.StatusAnalysis `json:"analysis,omitempty"`
 }
@@ -38,10 +35,6 @@ type memberSummary struct {
 	ID            string `json:"id"`
 	VersionBefore string `json:"version_before"`
 	VersionAfter  string `json:"version_after"`
-}
-
-func (s *summary) problem(format string, args ...any) {
-	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
 }
 
 // verify stops the load and checks the requests, stored orders and versions. It records any problem in the summary.
@@ -53,7 +46,7 @@ func (d *demo) verify(ctx context.Context) (err error) {
 		return err
 	}
 	if sum.Orders < confirmed || confirmed == 0 {
-		sum.problem("%d orders were confirmed, and %d are stored", confirmed, sum.Orders)
+		sum.Problem("%d orders were confirmed, and %d are stored", confirmed, sum.Orders)
 	}
 
 	if d.broken != "" {
@@ -65,9 +58,9 @@ func (d *demo) verify(ctx context.Context) (err error) {
 
 	switch {
 	case sum.Status != "finished":
-		sum.problem("the upgrade was to finish; it says: %s", sum.FinalState)
+		sum.Problem("the upgrade was to finish; it says: %s", sum.FinalState)
 	case !strings.Contains(sum.FinalState, sum.Killed):
-		sum.problem("the upgrade was to name %s; it says: %s", sum.Killed, sum.FinalState)
+		sum.Problem("the upgrade was to name %s; it says: %s", sum.Killed, sum.FinalState)
 	}
 	return d.verifyVersions(ctx, demoNew)
 }
@@ -76,13 +69,12 @@ func (d *demo) verify(ctx context.Context) (err error) {
 // confirmed.
 func (d *demo) stopLoad() (confirmed int) {
 	sum := &d.sum
-	sent, failures := d.load.stop()
-	d.load = nil
-	sum.Requests = sent
+	seen := d.load.Stop()
+	sum.Requests = seen.Sent
 
 	// The killed server and the canary of a bad release are expected to fail requests.
 	var unexpected []error
-	for _, err := range failures {
+	for _, err := range seen.Failures {
 		order, hasServer := err.(failure)
 		switch {
 		case errors.Is(err, errKilled):
@@ -97,9 +89,9 @@ func (d *demo) stopLoad() (confirmed int) {
 	sum.Failed = len(unexpected)
 	if sum.Failed > 0 {
 		sum.FirstFailure = unexpected[0].Error()
-		sum.problem("%d of %d requests failed, first: %s", sum.Failed, sent, sum.FirstFailure)
+		sum.Problem("%d of %d requests failed, first: %s", sum.Failed, seen.Sent, sum.FirstFailure)
 	}
-	return sent - len(failures)
+	return seen.Sent - len(seen.Failures)
 }
 
 // verifyVersions adds each server to the summary, and records a problem if it does not run the version want.
@@ -110,7 +102,7 @@ func (d *demo) verifyVersions(ctx context.Context, want string) error {
 			return err
 		}
 		if version != want {
-			d.sum.problem("%s is version %s now, not %s", server.ID, version, want)
+			d.sum.Problem("%s is version %s now, not %s", server.ID, version, want)
 		}
 		member := memberSummary{ID: server.ID, VersionBefore: demoOld, VersionAfter: version}
 		d.sum.Members = append(d.sum.Members, member)
@@ -118,27 +110,12 @@ func (d *demo) verifyVersions(ctx context.Context, want string) error {
 	return nil
 }
 
-// report prints the summary, and returns an error that lists the problems, if any.
-func (d *demo) report(stdout io.Writer) error {
-	if d.json {
-		if err := show.PrintJSON(stdout, d.sum); err != nil {
-			return err
-		}
-	} else if d.sum.Members != nil {
-		d.printSummary()
-	}
-	switch problems := strings.Join(d.sum.Problems, "; "); {
-	case d.sum.OK:
-		return nil
-	case d.servers == nil: // the setup failed
-		return errors.New(problems)
-	default:
-		return errors.New("not as promised: " + problems)
-	}
-}
-
 func (d *demo) printSummary() {
 	s := d.sum
+	if s.Members == nil {
+		return // the demo has failed before the upgrade ended
+	}
+
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(d.Out, "  %-22s%s\n", name, fmt.Sprintf(format, args...))
 	}

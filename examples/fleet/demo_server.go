@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -12,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -24,7 +22,6 @@ import (
 type server struct {
 	rehearsal
 	dir, addr, database, zone string
-	env                       []string // additional environment variables
 
 	process *show.Process // the most recently started process
 }
@@ -37,28 +34,31 @@ func (s *server) binary() string   { return filepath.Join(s.dir, "shop") }
 func (s *server) upgrades() string { return filepath.Join(s.dir, "shop-upgrades") }
 func (s *server) log() string      { return filepath.Join(s.dir, "shop.log") }
 
-// mark returns an environment entry that only the processes of this server have.
-func (s *server) mark() string { return "SHOP_ADDR=" + s.addr }
-
 // install copies the binary and the release key into the server's directory.
 func (s *server) install(binary, key string) error {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
-	return errors.Join(copyFile(binary, s.binary(), 0o755), copyFile(key, filepath.Join(s.dir, "release.pub"), 0o644))
+	return errors.Join(show.CopyFile(binary, s.binary()), show.CopyFile(key, filepath.Join(s.dir, "release.pub")))
+}
+
+// environment returns the entries that configure the server.
+func (s *server) environment() []string {
+	settings, _ := json.Marshal(s.rehearsal) // cannot fail for its types
+	return []string{
+		"SHOP_ADDR=" + s.addr,
+		"SHOP_DIR=" + s.upgrades(),
+		"DATABASE_URL=" + s.database,
+		"ZONE=" + s.zone,
+		rehearsalVariable + "=" + string(settings),
+	}
 }
 
 // start starts the installed binary, without waiting until it serves.
 func (s *server) start() error {
-	settings, err := json.Marshal(s.rehearsal)
-	if err != nil {
-		return err
-	}
 	cmd := exec.Command(s.binary())
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), s.mark(), "SHOP_DIR="+s.upgrades(), "DATABASE_URL="+s.database, "ZONE="+s.zone,
-		rehearsalVariable+"="+string(settings))
-	cmd.Env = append(cmd.Env, s.env...)
+	cmd.Env = append(os.Environ(), s.environment()...)
 	process, err := show.Start(cmd, s.log())
 	if err == nil {
 		s.process = process
@@ -107,40 +107,4 @@ func call(ctx context.Context, method, url string) (string, error) {
 		err = &show.StatusError{Method: method, Path: url, Status: res.Status, Code: res.StatusCode, Body: text}
 	}
 	return text, err
-}
-
-// await polls done until it returns nil. After limit it returns the last error.
-func await(ctx context.Context, limit time.Duration, done func() error) error {
-	for end := time.Now().Add(limit); ; {
-		err := done()
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(end) {
-			return fmt.Errorf("after %v: %w", limit, err)
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(250 * time.Millisecond):
-		}
-	}
-}
-
-// copyFile copies a file. It blocks forks meanwhile, because a child would inherit the open file, and a binary that is
-// open for writing cannot be executed (golang/go#22315).
-func copyFile(from, to string, mode os.FileMode) error {
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	r, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	w, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(w, r)
-	return errors.Join(err, w.Close())
 }

@@ -23,13 +23,13 @@ const (
 // --break.
 func (d *demo) fixedMembership() bool { return d.waves != "" || d.broken != "" }
 
-// supervise restarts any server that exits, as systemd would, until ctx is done.
-func (d *demo) supervise(ctx context.Context) error {
+// supervise restarts any server that exits, as systemd would, until the demo stops.
+func (d *demo) supervise(context.Context) error {
 	for _, s := range d.servers {
 		d.supervisors.Go(func() {
 			for {
 				select {
-				case <-ctx.Done():
+				case <-d.running.Done():
 					return
 				case <-s.process.Ended:
 				}
@@ -56,10 +56,10 @@ func (d *demo) roll(ctx context.Context) error {
 		}
 	}
 
-	if err := d.operate(ctx, []string{"stage", demoArchive}, append([]string{"plan"}, waves...)); err != nil {
+	if err := d.Operate(ctx, []string{"stage", d.Archive()}, append([]string{"plan"}, waves...)); err != nil {
 		return err
 	}
-	err := d.operate(ctx, append([]string{"start", "--watch"}, waves...))
+	err := d.Operate(ctx, append([]string{"start", "--watch"}, waves...))
 	var exit *exec.ExitError
 	commandFailed := errors.As(err, &exit) && exit.Exited()
 	if d.broken != "" && commandFailed {
@@ -101,13 +101,13 @@ func (d *demo) verifyBadRelease() error {
 		}
 	}
 	if s.Status != "failed" || s.Canary == "" {
-		s.problem("the upgrade was to fail and to name the canary; it says: %s", s.FinalState)
+		s.Problem("the upgrade was to fail and to name the canary; it says: %s", s.FinalState)
 	}
 	if d.broken == breakErrors && (s.Analysis == nil || s.Analysis.Evidence.Verdict != "failed") {
-		s.problem("canary analysis was to stop the release; the upgrade says: %s", s.FinalState)
+		s.Problem("canary analysis was to stop the release; the upgrade says: %s", s.FinalState)
 	}
 	if len(s.Touched) != 1 || s.Touched[0] != s.Canary {
-		s.problem("only the canary %s was to start %s, and %v have", s.Canary, demoNew, s.Touched)
+		s.Problem("only the canary %s was to start %s, and %v have", s.Canary, demoNew, s.Touched)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 	"testing"
 	"time"
 
@@ -30,8 +29,8 @@ func TestAllDrainAtOnce(t *testing.T) {
 	f := startFleet(t, 3, settings)
 
 	orders := &orderBook{f: f}
-	stopLoad := sync.OnceValues(startLoad(1, 10*time.Millisecond, orders.place).stop)
-	defer stopLoad()
+	load := startLoad(t.Context(), 1, 10*time.Millisecond, orders.place)
+	defer load.Stop()
 
 	var machines []*reboottest.Machine
 	for _, m := range f.members {
@@ -41,13 +40,14 @@ func TestAllDrainAtOnce(t *testing.T) {
 			MayStop:   m.beginDrain().Succeeded,
 			Request:   func() error { return order(t.Context(), m.addr) },
 			Stop:      m.terminate,
-			Start:     func() { check(t, m.start()) },
+			Start:     m.start,
 		})
 	}
 	reboottest.All(t, down, machines...)
 	f.members[0].awaitNoDrain()
 
-	sent, failed := stopLoad()
+	seen := load.Stop()
+	sent, failed := seen.Sent, seen.Failures
 	t.Logf("each member was down for %v; the longest gap in %d orders was %v",
 		down, sent, orders.longestGap.Round(time.Millisecond))
 	if len(failed) > 0 {

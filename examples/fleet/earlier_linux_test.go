@@ -5,11 +5,12 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 )
 
 // releasedMachine returns a machine whose image has the given version, built with a released commit.
 func (f *fleet) releasedMachine(commit, version string) *member {
-	return f.machineWith(committest.Build(f.t, shared.dir, commit, "examples/fleet", "main.version="+version))
+	return f.machineWith(committest.Build(f.t, builds.Dir(f.t), commit, "examples/fleet", "main.version="+version))
 }
 
 // The oldest library version creates the fleet's tables, and coordinates an upgrade in waves to this version. A late
@@ -50,7 +51,7 @@ func TestEarlierLeadsARollback(t *testing.T) {
 	leader.awaitSoleMember()
 	late := f.machine(v0).boot()
 	f.settled(v2, late, leader)
-	wantContains(t, oneLine(late.do("status", "-o", "json")), `"0.7.0"`)
+	wantContains(t, servertest.OneLine(late.do("status", "-o", "json")), `"0.7.0"`)
 
 	late.do("rollback", "--watch")
 
@@ -79,7 +80,7 @@ func TestOldImage(t *testing.T) {
 		if tooOld {
 			current.beginDrain().Expect(exitRefused, reasons.EarlierVersion, old.ID)
 		}
-		current.do("stage", release(v1))
+		current.do("stage", builds.Archive(t, v1))
 		current.do("start")
 		finalState := *current.ends("finished").FinalState
 		if tooOld {

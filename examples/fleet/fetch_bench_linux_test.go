@@ -22,12 +22,13 @@ func BenchmarkFetchByWave(b *testing.B) {
 		b.Run(fmt.Sprintf("members=%d", n), func(b *testing.B) {
 			var small, large, atOnce uploadTimes
 			current := func(b *testing.B, n int) uploadTimes {
-				return timeUpload(b, n, binaryPath(b, v0), release(v1),
+				return timeUpload(b, n, builds.Binary(b, v0), builds.Archive(b, v1),
 					"--fetch-by-wave", "--skip-check", "canary-analysis")
 			}
 			b.Run("against=10", func(b *testing.B) { small = current(b, 10) })
 			b.Run("against=all-at-once", func(b *testing.B) {
-				atOnce = timeUpload(b, n, binaryPath(b, v0), release(v1), "--skip-check", "canary-analysis")
+				atOnce = timeUpload(b, n, builds.Binary(b, v0), builds.Archive(b, v1),
+					"--skip-check", "canary-analysis")
 			})
 			b.Run("by-wave", func(b *testing.B) {
 				large = current(b, n)
@@ -51,18 +52,19 @@ func timeUpload(b *testing.B, n int, binary, archive string, flags ...string) up
 	tool := haproxyTool(b)
 	f := newFleet(b, ownPostgres(b).URL(), rehearsal{Traced: true})
 	for range n {
-		check(b, f.machineWith(binary).start())
+		f.machineWith(binary).start()
 	}
 	f.settled(v0, f.members...)
 	syscall.Sync() // or else the canary's first fsync waits for the gigabytes that the set-up has written
 	addr, operator := f.haproxy(tool, "inter 1s pool-max-conn 0"), f.members[0]
-	load := startLoad(4, 100*time.Millisecond, func() error { return order(context.Background(), addr) })
+	load := startLoad(b.Context(), 4, 100*time.Millisecond, func() error { return order(context.Background(), addr) })
 
 	begin, args := time.Now(), append([]string{archive, "--waves", "1,5%,25%"}, flags...)
 	if out, err := operator.command(b.Context(), args...).CombinedOutput(); err != nil { // may outlast patience
 		b.Fatalf("upgrade: %v\n%s", err, out)
 	}
-	sent, failed := load.stop()
+	seen := load.Stop()
+	sent, failed := seen.Sent, seen.Failures
 	s := operator.ends("finished")
 	f.settled(v1, f.members...)
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -15,21 +16,20 @@ func (f *fleet) machineWith(binary string) *member {
 	f.t.Helper()
 	m := f.machine(v0)
 	check(f.t, os.Remove(m.binary()))
-	check(f.t, copyFile(binary, m.binary(), 0o755))
+	servertest.CopyFile(f.t, m.binary(), binary)
 	return m
 }
-
-func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func TestFetchByWave(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	f := startFleet(t, 3, quick)
 	first := f.members[0]
-	wantContains(t, oneLine(first.do(release(v1), "--waves", "1,2", "--fetch-by-wave")), "members fetch it by wave")
+	out := first.do(builds.Archive(t, v1), "--waves", "1,2", "--fetch-by-wave")
+	wantContains(t, servertest.OneLine(out), "members fetch it by wave")
 	f.settled(v1, f.members...)
 
-	first.do("stage", release(v2), "--fetch-by-wave")
-	wantContains(t, oneLine(f.members[1].do("plan")), "in the order of their waves", "NoWayBack")
+	first.do("stage", builds.Archive(t, v2), "--fetch-by-wave")
+	wantContains(t, servertest.OneLine(f.members[1].do("plan")), "in the order of their waves", "NoWayBack")
 	f.members[2].do("start", "--watch")
 	f.settled(v2, f.members...)
 }
@@ -40,12 +40,13 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, sharedPostgres(t).URL(), quick).grow(3)
 	current := f.except()
-	current[0].do("stage", release(v1), "--fetch-by-wave")
+	current[0].do("stage", builds.Archive(t, v1), "--fetch-by-wave")
 	released := f.releasedMachine(committest.Oldest, v0)
 	released.Heartbeat = leaderHeartbeat
 	released.boot()
 	f.settled(v0, f.members...)
-	wantContains(t, oneLine(current[0].do("plan", release(v1), "--fetch-by-wave")), "in the order of their waves")
+	plan := current[0].do("plan", builds.Archive(t, v1), "--fetch-by-wave")
+	wantContains(t, servertest.OneLine(plan), "in the order of their waves")
 	for _, m := range current {
 		m.terminate()
 	}

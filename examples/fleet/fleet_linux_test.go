@@ -2,25 +2,24 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // patience is the time limit of each wait. Only a hang reaches it.
-const patience = 4 * time.Minute
+const patience = servertest.DefaultTimeout
 
 // Exit codes of the operator's commands.
 const exitOK, exitRefused, exitFailed, exitDrift = 0, 3, 4, 25
@@ -40,30 +39,15 @@ type fleet struct {
 	t        testing.TB
 	settings rehearsal // for members created from now on
 	database string    // URL
-	dir      string
+	dir      string    // for files that belong to no member
 	members  []*member // including those that have left
 }
 
 // newFleet returns an empty fleet. Its members are stopped at the end of the test.
 func newFleet(t testing.TB, database string, settings rehearsal) *fleet {
 	t.Helper()
-	binaryPath(t, v0)
-	dir, err := os.MkdirTemp(shared.dir, "f") // short, for the sockets
-	check(t, err)
-	settings.Fleet = filepath.Base(dir)
-	f := &fleet{t: t, settings: settings, database: database, dir: dir}
-	t.Cleanup(func() {
-		for _, m := range f.members {
-			if m.process == nil {
-				continue
-			}
-			if m.crash(); t.Failed() {
-				t.Logf("the log of %s ends:\n%s", m.ID, m.process.LastLog())
-			}
-		}
-		os.RemoveAll(dir)
-	})
-	return f
+	settings.Fleet = strings.ToLower(rand.Text())
+	return &fleet{t: t, settings: settings, database: database, dir: t.TempDir()}
 }
 
 // startFleet returns a fleet of n members that run v0, in the shared database. It makes the test parallel.
@@ -77,7 +61,7 @@ func startFleet(t *testing.T, n int, settings rehearsal) *fleet {
 func (f *fleet) grow(n int) *fleet {
 	f.t.Helper()
 	for range n {
-		check(f.t, f.machine(v0).start())
+		f.machine(v0).start()
 	}
 	f.settled(v0, f.members...)
 	return f
@@ -86,12 +70,13 @@ func (f *fleet) grow(n int) *fleet {
 // machine makes a member with a version installed, and does not start it.
 func (f *fleet) machine(version string) *member {
 	f.t.Helper()
-	free := proctest.Listen(f.t)
-	defer freeport.Release(free)
-	m := &member{f: f, server: &server{rehearsal: f.settings, database: f.database, addr: free.Addr().String()}}
-	m.ID = fmt.Sprintf("m%d", len(f.members)+1)
-	m.dir = filepath.Join(f.dir, m.ID)
-	check(f.t, m.install(binaryPath(f.t, version), filepath.Join(shared.dir, "release.pub")))
+	host := servertest.New(f.t)
+	host.Install(builds, version)
+	host.Label = fmt.Sprintf("m%d", len(f.members)+1)
+
+	m := &member{f: f, host: host}
+	m.server = &server{rehearsal: f.settings, database: f.database, addr: host.Addr, dir: host.Dir}
+	m.ID = host.Label
 	f.members = append(f.members, m)
 	return m
 }
@@ -102,6 +87,11 @@ func want(ok bool, format string, args ...any) error {
 		return nil
 	}
 	return fmt.Errorf(format, args...)
+}
+
+// await polls done, but leaves more of the processors to a large fleet than servertest.Poll does.
+func await(ctx context.Context, limit time.Duration, done func() error) error {
+	return show.Await(ctx, limit, 250*time.Millisecond, done)
 }
 
 func (f *fleet) await(done func(context.Context) error) {
@@ -161,7 +151,7 @@ func row(s upgrade.Status, id string) (m upgrade.StatusMember, listed bool) {
 
 // command returns an upgrade command that runs on the member's machine.
 func (m *member) command(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, binaryPath(m.f.t, v0), append([]string{"upgrade"}, args...)...)
+	cmd := exec.CommandContext(ctx, builds.Binary(m.f.t, v0), append([]string{"upgrade"}, args...)...)
 	cmd.Env = append(os.Environ(), "SHOP_DIR="+m.upgrades(), "SHOP_YES=1")
 	return cmd
 }
@@ -169,14 +159,7 @@ func (m *member) command(ctx context.Context, args ...string) *exec.Cmd {
 // try runs an upgrade command, and returns its output and exit code.
 func (m *member) try(args ...string) (string, int) {
 	m.f.t.Helper()
-	ctx, cancel := context.WithTimeout(m.f.t.Context(), patience)
-	defer cancel()
-	cmd := m.command(ctx, args...)
-	out, err := cmd.CombinedOutput()
-	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
-		m.f.t.Fatal(err)
-	}
-	return string(out), cmd.ProcessState.ExitCode()
+	return m.host.Begin(m.command(m.f.t.Context(), args...))()
 }
 
 // do runs an upgrade command that must succeed. On a stalled machine most members may briefly miss their heartbeats,
@@ -201,14 +184,14 @@ func (m *member) do(args ...string) (out string) {
 // roll upgrades the fleet to a version, and returns the status at the end.
 func (m *member) roll(version string) upgrade.Status {
 	m.f.t.Helper()
-	m.do(release(version))
+	m.do(builds.Archive(m.f.t, version))
 	return m.ends("finished")
 }
 
 // begin starts an upgrade.
 func (m *member) begin(version string, flags ...string) {
 	m.f.t.Helper()
-	m.do("stage", release(version))
+	m.do("stage", builds.Archive(m.f.t, version))
 	m.do(append([]string{"start"}, flags...)...)
 }
 

@@ -76,9 +76,10 @@ func TestRollsBehindHAProxy(t *testing.T) {
 	settings.HealthDelay = 400 * time.Millisecond
 	f := startFleet(t, 3, settings)
 	addr := f.haproxy(tool, "inter 200ms")
-	load := startLoad(3, 100*time.Millisecond, func() error { return order(t.Context(), addr) })
+	load := startLoad(t.Context(), 3, 100*time.Millisecond, func() error { return order(t.Context(), addr) })
 	defer func() {
-		sent, failed := load.stop()
+		seen := load.Stop()
+		sent, failed := seen.Sent, seen.Failures
 		if t.Logf("%d of %d requests failed", len(failed), sent); len(failed) > 0 {
 			t.Errorf("the first that failed: %v", failed[0])
 		}

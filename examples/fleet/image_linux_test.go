@@ -17,7 +17,7 @@ func TestNameSeparatesEnvironments(t *testing.T) {
 
 	// The disk has seen a later revision than staging has, and differs in nothing but the name.
 	m.Fleet = staging.settings.Fleet
-	m.boot().do("stage", release(v2))
+	m.boot().do("stage", builds.Archive(t, v2))
 	if s := staging.settled(v1, m); s.Waiting != nil {
 		t.Errorf("staging waits: %s", s.Waiting.Message)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -53,7 +54,7 @@ func TestMembersThatDoNotCatchUp(t *testing.T) {
 	manual := f.members[1]
 	manual.terminate()
 	check(t, os.Remove(manual.binary()))
-	check(t, copyFile(binaryPath(t, v0), manual.binary(), 0o755))
+	servertest.CopyFile(t, manual.binary(), builds.Binary(t, v0))
 	manual.boot().drifts(v1)
 	manual.stays(v0)
 	manual.serves(v0)
@@ -113,7 +114,7 @@ func TestCommandsWorkBeforeTheApplicationStarts(t *testing.T) {
 	canary.terminate()
 	old := pending[0]
 	old.terminate()
-	check(t, old.start())
+	old.start()
 	old.awaitLog("before the application starts")
 	old.awaitStatus("it is outdated", func(s upgrade.Status) bool { r, _ := row(s, old.ID); return r.NotServing == "Outdated" })
 	if old.starts(v0) != 1 {

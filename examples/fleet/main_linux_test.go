@@ -3,20 +3,14 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"runtime"
 	"sync"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -33,60 +27,21 @@ func rolls() int {
 
 func nth(release int) string { return fmt.Sprintf("1.%d.0", release) }
 
-// shared holds the fixtures of all tests. Each is created on first use.
+var builds = &servertest.Builds{Product: "shop", Package: ".", Variables: []string{"main.spoilt"}}
+
+// shared holds the database of most tests, which is started on first use.
 var shared struct {
-	dir string // has the key, VERSION.zip and a directory VERSION for each release, and the faulty builds of v1
-
-	link    sync.Once
-	linked  *linktest.Binary
-	linkErr error
-
 	start    sync.Once
 	postgres *localpg.Server
 	startErr error
 }
 
 func TestMain(m *testing.M) {
-	proctest.Guard()
-	flag.Parse()
-	proctest.Overlap(3)
-	var err error
-	shared.dir, err = os.MkdirTemp("", "shop")
-	must(err)
-	code := m.Run()
+	servertest.Main(m, 3, builds)
 	if shared.postgres != nil {
 		must(shared.postgres.Close())
 	}
-	os.RemoveAll(shared.dir)
-	os.Exit(code)
 }
-
-// binaryPath returns the path of a version's binary. The first call creates all releases, from one link.
-func binaryPath(t testing.TB, version string) string {
-	t.Helper()
-	shared.link.Do(func() {
-		var releases []map[string]string
-		for i := range rolls() + 1 {
-			releases = append(releases, map[string]string{"main.version": nth(i)})
-		}
-		shared.linked, shared.linkErr = linktest.Link(".", nil, "main.version", "main.spoilt")
-		if shared.linkErr == nil {
-			_, shared.linkErr = shared.linked.Releases(shared.dir, "shop", releases...)
-		}
-		for name, way := range map[string]faults.Kind{"spoilt": faults.Start, "errors": faults.Errors} {
-			if shared.linkErr == nil {
-				shared.linkErr = shared.linked.Write(filepath.Join(shared.dir, name), map[string]string{
-					"main.version": v1, "main.spoilt": string(way),
-				})
-			}
-		}
-	})
-	check(t, shared.linkErr)
-	return filepath.Join(shared.dir, version, "bin", runtime.GOOS, runtime.GOARCH, "shop")
-}
-
-// release returns the path of the signed archive of a version.
-func release(version string) string { return filepath.Join(shared.dir, version+".zip") }
 
 // sharedPostgres returns the database of all tests that do not stop theirs.
 func sharedPostgres(t testing.TB) *localpg.Server {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,57 +10,54 @@ import (
 	"syscall"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 )
 
 // A member is a server of a fleet, with methods for tests.
 type member struct {
 	*server
-	f *fleet
+	host *servertest.Server // runs its processes
+	f    *fleet
+}
+
+// start starts the installed binary, without waiting until it serves.
+func (m *member) start() {
+	m.f.t.Helper()
+	cmd := m.host.Command(m.binary())
+	cmd.Env = append(cmd.Env, m.environment()...)
+	m.host.Start(cmd)
 }
 
 // boot starts the member, and waits until it responds.
 func (m *member) boot() *member {
 	m.f.t.Helper()
-	check(m.f.t, m.start())
+	m.start()
 	m.f.await(func(ctx context.Context) error { _, err := m.version(ctx); return err })
 	return m
 }
 
 // signal sends sig to the server and to its watchdog, if any.
 func (m *member) signal(sig syscall.Signal) {
-	for _, p := range proctest.Marked(m.mark()) {
-		p.Signal(sig)
-		p.Release()
+	for _, pid := range m.host.Processes() {
+		syscall.Kill(pid, sig) // it may have exited meanwhile
 	}
 }
 
 // terminate stops the member gracefully, as scaling in does.
 func (m *member) terminate() {
 	m.f.t.Helper()
-	m.signal(syscall.SIGTERM)
-	m.f.await(m.ended)
+	m.host.Stop()
 }
 
 // crash simulates the loss of the machine, so no watchdog survives to restart the server.
 func (m *member) crash() {
 	m.f.t.Helper()
-	check(m.f.t, await(context.Background(), patience, func() error {
-		m.signal(syscall.SIGSTOP)
-		m.signal(syscall.SIGKILL)
-		return m.ended(context.Background())
-	}))
+	m.signal(syscall.SIGSTOP)
+	m.host.Kill()
 }
 
 func (m *member) ended(context.Context) error {
-	select {
-	case <-m.process.Ended:
-		if len(proctest.Marked(m.mark())) == 0 {
-			return nil
-		}
-	default:
-	}
-	return fmt.Errorf("%s has not ended", m.ID)
+	return want(len(m.host.Processes()) == 0, "%s has not ended", m.ID)
 }
 
 // inject injects a fault into a version of the member, until cure is called.
@@ -74,8 +70,7 @@ func (m *member) inject(t fileFault, version string) (cure func()) {
 
 // logged counts how often the log has a text.
 func (m *member) logged(text string) int {
-	log, _ := os.ReadFile(m.log())
-	return strings.Count(string(log), text)
+	return strings.Count(m.host.ServerLog(), text)
 }
 
 func (m *member) awaitLog(text string) {

@@ -19,7 +19,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 		m := f.machine(v0)
 		m.zone = []string{"east", "north", "west"}[i%3]
 		m.inject(dies, v1)
-		check(t, m.start())
+		m.start()
 	}
 	f.settled(v0, f.members...)
 	b := browsertest.Start(t, browsertest.Config{Patience: patience})
@@ -34,7 +34,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 		b.Click("Start")
 	}
 
-	b.Choose("Upload a release", release(v1))
+	b.Choose("Upload a release", builds.Archive(t, v1))
 	b.Type("[name=waves]", "1,3,25%")
 	start()
 	b.AwaitText("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 7 on "+v1)
@@ -51,7 +51,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	}
 
 	// The suggested step repeats the waves of the failed run.
-	b.Choose("Upload a release", release(nth(2)))
+	b.Choose("Upload a release", builds.Archive(t, nth(2)))
 	start()
 	b.AwaitText("The upgrade to "+nth(2)+" has finished", "21 of 21 members done")
 	if errors := b.Errors(); len(errors) > 0 {

@@ -50,7 +50,7 @@ func rehearseFleet(t *testing.T, migrates bool) (checked map[string]int, leaders
 	checked, leaders = map[string]int{}, map[string]string{}
 	seen := map[string]bool{}
 	upgradetest.Rehearse(t, upgradetest.Rehearsal{
-		Old: binaryPath(t, v0), New: binaryPath(t, v1), Members: 3, Files: files, SkipRollback: migrates,
+		Old: builds.Binary(t, v0), New: builds.Binary(t, v1), Members: 3, Files: files, SkipRollback: migrates,
 		Env: []string{
 			"SHOP_ADDR={addr}", "DATABASE_URL=" + sharedPostgres(t).URL(), rehearsalVariable + "=" + string(text),
 		},

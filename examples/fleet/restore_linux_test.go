@@ -110,14 +110,14 @@ func TestRestoreAndStartAnew(t *testing.T) {
 	lose()
 	m2.terminate()
 	m2.inject(notReady, v0)()
-	m2.env = []string{"SHOP_NEW_DATABASE=1"}
+	m2.host.Env = []string{"SHOP_NEW_DATABASE=1"}
 	m2.boot()
 	m1.awaitStatus("the fleet is halted", isHalted)
 	f.settled(v0, f.members...)
 	m1.do("resume")
 	wantContains(t, m1.do("status"), "lost the rollback of "+v1)
 	m1.do("rollback", "--watch")
-	m1.do(release(v0))
+	m1.do(builds.Archive(t, v0))
 	m1.do("commit")
 	if s := f.settled(v0, f.members...); s.Fleet.Target != v0 || s.Fleet.Oldest != v0 {
 		t.Fatalf("the new database has %+v", s.Fleet)

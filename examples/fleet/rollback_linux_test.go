@@ -36,7 +36,7 @@ func TestFailedMigration(t *testing.T) {
 	others[0].serves(v0)
 
 	for range 2 { // the rest of StartLimit
-		check(t, canary.start())
+		canary.start()
 		f.await(canary.ended)
 	}
 	canary.awaitLog("the schema was declared unchanged")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -42,10 +43,11 @@ func measureWaves(b *testing.B, n int, haproxyOptions string) {
 	operator, startUp := f.members[0], f.members[n-1].startUp()
 	f.settled(v0, f.members...)
 	addr := f.haproxy(tool, "inter 1s "+haproxyOptions)
-	load := startLoad(4, 100*time.Millisecond, func() error { return order(context.Background(), addr) })
+	load := startLoad(b.Context(), 4, 100*time.Millisecond, func() error { return order(context.Background(), addr) })
 
 	begin := time.Now()
-	if out, err := operator.command(b.Context(), "stage", release(v1)).CombinedOutput(); err != nil { // may outlast patience
+	stage := operator.command(b.Context(), "stage", builds.Archive(b, v1)) // may outlast patience
+	if out, err := stage.CombinedOutput(); err != nil {
 		b.Fatalf("stage: %v\n%s", err, out)
 	}
 	b.ReportMetric(time.Since(begin).Seconds(), "stage-s")
@@ -59,7 +61,8 @@ func measureWaves(b *testing.B, n int, haproxyOptions string) {
 		}
 		return want(s.FinalState != nil, "the run has not ended")
 	}))
-	sent, failed := load.stop()
+	seen := load.Stop()
+	sent, failed := seen.Sent, seen.Failures
 	operator.ends("finished")
 	f.settled(v1, f.members...)
 
@@ -87,9 +90,12 @@ func (m *member) startUp() time.Duration {
 	var took []time.Duration
 	for range 5 {
 		m.terminate()
-		check(m.f.t, m.start())
-		check(m.f.t, m.process.Await(m.f.t.Context(), patience, m.health))
-		took = append(took, time.Since(m.process.Began))
+		began := time.Now()
+		m.start()
+		check(m.f.t, show.Await(m.f.t.Context(), patience, 5*time.Millisecond, func() error {
+			return m.health(m.f.t.Context())
+		}))
+		took = append(took, time.Since(began))
 	}
 	slices.Sort(took)
 	return took[len(took)/2]

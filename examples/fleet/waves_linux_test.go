@@ -21,7 +21,7 @@ func TestWavesSurviveFailures(t *testing.T) {
 	for i := range 9 {
 		m := f.machine(v0)
 		m.zone, byID[m.ID] = []string{"east", "west"}[i%2], m
-		check(t, m.start())
+		m.start()
 	}
 	f.settled(v0, f.members...)
 	canary, pending := f.pause(v1, "--waves", "1,4", "--by-zone", "--max-down", "3", "--max-failures", "1")

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -78,9 +79,11 @@ func TestYear(t *testing.T) {
 func newYear(t *testing.T) *year {
 	y := &year{fleet: newFleet(t, sharedPostgres(t).URL(), quick)}
 	y.image, y.settings.Feed = filepath.Join(y.dir, "image"), filepath.Join(y.dir, "site")
-	check(t, copyFile(filepath.Join(shared.dir, "release.key"), filepath.Join(y.dir, "release.key"), 0o600))
+	key, err := builds.Key(t).Text("")
+	check(t, err)
+	servertest.WriteFile(t, filepath.Join(y.dir, "release.key"), []byte(key), 0o600)
 	y.tool("keygen", "--no-password", "--out", "next")
-	old, next := filepath.Join(shared.dir, "release.pub"), filepath.Join(y.dir, "next.pub")
+	old, next := builds.KeyFile(t), filepath.Join(y.dir, "next.pub")
 	y.settings.Keys = map[string][]string{"1.3.0": {old, next}, "1.4.0": {next}, "1.5.0": {next}, "1.6.0": {next}}
 	y.grow(5)
 	for _, m := range y.members {
@@ -89,7 +92,6 @@ func newYear(t *testing.T) *year {
 	y.up, y.down = slices.Clone(y.members[1:]), y.members[0]
 	y.down.crash()
 	y.copyDisk(y.down.dir, y.image)
-	check(t, os.Remove(filepath.Join(y.image, filepath.Base(y.down.log()))))
 	return y
 }
 
@@ -104,7 +106,7 @@ func (y *year) copyDisk(from, to string) {
 // tool runs a command as the maintainer.
 func (y *year) tool(args ...string) {
 	y.t.Helper()
-	cmd := exec.Command(binaryPath(y.t, v0), append([]string{"upgrade"}, args...)...)
+	cmd := exec.Command(builds.Binary(y.t, v0), append([]string{"upgrade"}, args...)...)
 	cmd.Dir = y.dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		y.t.Fatalf("upgrade %v: %v\n%s", args, err, out)
@@ -124,7 +126,7 @@ func (y *year) sign(keys []string, args ...string) {
 func (y *year) publish(version string, flaw faults.Kind, key string) {
 	y.t.Helper()
 	path := filepath.Join(y.dir, version, "bin", runtime.GOOS, runtime.GOARCH, "shop")
-	check(y.t, shared.linked.Write(path, map[string]string{"main.version": version, "main.spoilt": string(flaw)}))
+	builds.Write(y.t, path, version, "main.spoilt="+string(flaw))
 	args := []string{"publish", version, "--version", version, "--yes"} // one key may leave the feed for a moment
 	if version == v1 {
 		args = append(args, "--new")
@@ -157,7 +159,7 @@ func (y *year) passes(version string) {
 		m := y.machine(v0)
 		y.copyDisk(y.image, m.dir)
 		m.CatchUp = y.replaced%2 == 1
-		check(y.t, m.start())
+		m.start()
 		y.up, y.replaced = append(y.up, m), y.replaced+1
 	}
 	y.up = y.up[2:]

@@ -25,7 +25,8 @@ type hello struct{ *servertest.Builds }
 
 // installHello installs version 1.0.0, which listens on the server's address.
 func installHello(server *servertest.Server, addedFiles ...string) hello {
-	builds := &servertest.Builds{Product: "hello", Package: ".", Variables: []string{"main.addr"}, AddedFiles: addedFiles}
+	builds := &servertest.Builds{Product: "hello", Package: ".", Variables: []string{"main.addr"}}
+	builds.AddedFiles = addedFiles
 	server.Cleanup(builds.Remove)
 	server.CopyFile("hello", builds.Binary(server, "1.0.0", "main.addr="+server.Addr))
 	server.Tool = server.Path("hello")
@@ -37,7 +38,7 @@ func installHello(server *servertest.Server, addedFiles ...string) hello {
 func (h hello) release(server *servertest.Server, version string, counter int, addr string) (file string) {
 	dir := "build-" + version
 	file = version + ".zip"
-	server.CopyFile(filepath.Join(dir, "bin/linux", runtime.GOARCH, "hello"), h.Binary(server, version, "main.addr="+addr))
+	h.Write(server, server.Path(filepath.Join(dir, "bin/linux", runtime.GOARCH, "hello")), version, "main.addr="+addr)
 	server.Run(fmt.Sprintf("pack --version %s --counter %d --stored --out %s %s", version, counter, file, dir), 0)
 	server.Run("sign --key release.key "+file, 0)
 	return file

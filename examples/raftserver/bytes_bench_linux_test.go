@@ -29,9 +29,8 @@ func BenchmarkBytes(b *testing.B) {
 	d := newTestDemo(b)
 	d.Out, d.Env = io.Discard, []string{"RAFTKVD_DATA=" + filepath.Join(d.Dir, "m1", "data")}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-	first := release(built(b), 0, faults.None)
 	must(os.MkdirAll(filepath.Dir(next), 0o755))
-	must(os.WriteFile(d.Binary, first, 0o755))
+	writeRelease(b, d.Binary, 0, faults.None)
 	must(d.Command(ctx, "upgrade", "keygen", "--no-password", "--out", "release"))
 	must(d.start(ctx))
 
@@ -48,20 +47,22 @@ func BenchmarkBytes(b *testing.B) {
 	upgrades := 0
 	for b.Loop() {
 		upgrades++
-		must(os.WriteFile(next, release(built(b), upgrades, faults.None), 0o755))
+		writeRelease(b, next, upgrades, faults.None)
 		must(d.Command(ctx, "upgrade", "pack", "--product", product, "--version", versionName(upgrades),
-			"--counter", fmt.Sprint(upgrades+1), "--out", d.archive, "release"))
-		must(d.Command(ctx, "upgrade", "sign", "--key", "release.key", d.archive))
-		info, err := os.Stat(filepath.Join(d.Dir, d.archive))
+			"--counter", fmt.Sprint(upgrades+1), "--out", d.Archive(), "release"))
+		must(d.Command(ctx, "upgrade", "sign", "--key", "release.key", d.Archive()))
+		info, err := os.Stat(filepath.Join(d.Dir, d.Archive()))
 		must(err)
 		packed += info.Size()
 		count(-1)
-		must(d.Command(ctx, "upgrade", "--yes", d.archive))
+		must(d.Command(ctx, "upgrade", "--yes", d.Archive()))
 		time.Sleep(2 * time.Second) // members do not report when they have cleaned up
 		count(+1)
-		must(os.Remove(filepath.Join(d.Dir, d.archive)))
+		must(os.Remove(filepath.Join(d.Dir, d.Archive())))
 	}
-	binaries := float64(len(first) * upgrades)
+	binary, err := os.Stat(d.Binary)
+	must(err)
+	binaries := float64(binary.Size()) * float64(upgrades)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(read[1]+read[2])/2/binaries, "read/binary")
 	b.ReportMetric(float64(written[1]+written[2])/2/binaries, "written/binary")

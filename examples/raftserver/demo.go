@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -22,8 +19,8 @@ import (
 )
 
 const (
-	demoOld = "1.0.0"
-	demoNew = "1.1.0"
+	demoOld = show.Old
+	demoNew = show.New
 	module  = "github.com/leaderlast/leaderlast/examples/raftserver"
 )
 
@@ -31,43 +28,39 @@ const (
 type demo struct {
 	show.Scene
 	size          int
-	json          bool
-	keep          bool
 	broken        string // the fault from --break, if any
 	minHealthy    time.Duration
 	memberTimeout time.Duration
 	memberArgs    []string // additional flags of each member, set by tests
 	memberEnv     []string // additional environment of each member, set by tests
 
-	nodes   []*node
-	archive string // file name
-	target  string // digest of the new binary
-	watch   *observer
-	mu      sync.Mutex
-	screen  *screen // nil unless a run is being displayed
-	load    *load
-	sum     summary
+	nodes  []*node
+	target string // digest of the new binary
+	watch  *observer
+	mu     sync.Mutex
+	screen *screen // nil unless a run is being displayed
+	load   *load
+	sum    summary
 }
 
+func init() { show.RunIfAsked(product, demoCommand()) }
+
 func demoCommand() *cobra.Command {
-	d := &demo{sum: summary{Problems: []string{}}}
-	cmd := &cobra.Command{
-		Use:   "demo",
-		Short: "Build two versions, run a cluster of the first, and let it upgrade itself to the second",
-		Long: "Builds two versions of this server from source, starts the first as a cluster of real processes\n" +
-			"on loopback, makes a key, packs and signs an archive, stages it at one member, and lets the cluster\n" +
-			"upgrade itself, the leader last, while clients keep reading and writing at every member. Ends with 0\n" +
-			"only if everything went as promised. Needs Go.\n\n" +
-			"With --break something goes wrong, and 0 means that what the documentation promises for it was seen:\n" +
+	d := &demo{Scene: show.Scene{Product: product}}
+	var cmd *cobra.Command
+	cmd = d.NewCommand("Build two versions, run a cluster of the first, and let it upgrade itself to the second",
+		"Builds two versions of this server from source, starts the first as a cluster of real processes\n"+
+			"on loopback, makes a key, packs and signs an archive, stages it at one member, and lets the cluster\n"+
+			"upgrade itself, the leader last, while clients keep reading and writing at every member. Ends with 0\n"+
+			"only if everything went as promised. Needs Go.\n\n"+
+			"With --break something goes wrong, and 0 means that what the documentation promises for it was seen:\n"+
 			breakHelp(),
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return d.execute(cmd) },
-	}
+		func() (show.Story, error) { return d.tell(cmd.Flags().Changed("min-healthy")) })
 
 	flags := cmd.Flags()
 	flags.IntVar(&d.size, "members", 3, "members of the cluster: 1, 3 or 5")
-	flags.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
-	flags.BoolVar(&d.keep, "keep", false, "leave the cluster running, and print commands to continue manually")
+	flags.BoolVar(&d.JSON, "json", false, "print the summary as one JSON object, and nothing else")
+	flags.BoolVar(&d.Keep, "keep", false, "leave the cluster running, and print commands to continue manually")
 	flags.StringVar(&d.broken, "break", "", "what is to go wrong: "+strings.Join(breakNames(), ", "))
 	flags.DurationVar(&d.minHealthy, "min-healthy", 1500*time.Millisecond, "time for which a new version must be well")
 	flags.DurationVar(&d.memberTimeout, "member-timeout", 0, "time that one member may take "+
@@ -75,38 +68,30 @@ func demoCommand() *cobra.Command {
 	return cmd
 }
 
-// execute validates the flags, runs the demo, and prints its report.
-func (d *demo) execute(cmd *cobra.Command) error {
+// tell validates the flags, and returns the story that they select.
+func (d *demo) tell(hasMinHealthy bool) (show.Story, error) {
 	d.broken = strings.ToUpper(d.broken)
 	if err := d.validate(); err != nil {
-		return err
+		return show.Story{}, err
 	}
 
-	fault, hasFault := breaks[d.broken]
-	if d.broken == breakErrors && !cmd.Flags().Changed("min-healthy") {
+	fault := breaks[d.broken]
+	if d.broken == breakErrors && !hasMinHealthy {
 		d.minHealthy = 0 // the default trial lasts until there is evidence
 	}
 	d.memberTimeout = cmp.Or(d.memberTimeout, fault.timeout, 30*time.Second)
 	d.sum.Break = d.broken
 	d.sum.Promised = strings.ReplaceAll(fault.promise, "\n", " ")
 
-	d.Out = cmd.OutOrStdout()
-	if d.json {
-		d.Out = io.Discard
-	}
-	if hasFault {
-		d.Wrap("Fault: ", fault.does)
-	}
-	if err := d.run(cmd.Context()); err != nil {
-		d.sum.problem("%v", err)
-	}
-
-	if err := cmd.Context().Err(); err != nil {
-		fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
-		cmd.SilenceErrors = true // the message above is enough
-		return err
-	}
-	return d.report(cmd.OutOrStdout())
+	return show.Story{
+		Setup: []show.Step{d.build, d.sign},
+		Steps: []show.Step{
+			d.start, d.measureBaseline, d.recordInitialState, d.startLoad, d.upgrade, d.endLoad, d.judge,
+		},
+		Stop:    d.stop,
+		Summary: &d.sum,
+		Print:   d.printSummary,
+	}, nil
 }
 
 func (d *demo) validate() error {
@@ -126,76 +111,23 @@ func (d *demo) validate() error {
 	return nil
 }
 
-// run runs the demo, except for the final report. It stops all processes before it returns, unless --keep is set and
-// the demo was not interrupted.
-func (d *demo) run(ctx context.Context) (err error) {
-	d.Dir, err = os.MkdirTemp("", product+"-demo-")
-	if err != nil {
-		return err
-	}
-	d.sum.Dir = d.Dir
-	d.Binary = filepath.Join(d.Dir, product)
-	d.archive = "./" + product + "-" + demoNew + ".zip"
-	d.Env = []string{"RAFTKVD_DATA=" + filepath.Join(d.Dir, "m1", "data")}
-
-	defer func() {
-		show.AwaitInterrupt(ctx, err)
-		d.watch.end()
-		d.sum.OK = err == nil && len(d.sum.Problems) == 0
-
-		interrupted := ctx.Err() != nil
-		if d.keep && !interrupted && d.nodes != nil {
-			d.sum.Kept = true
-			return
-		}
-		d.clean(interrupted)
-	}()
-
-	steps := []func(context.Context) error{
-		d.build, d.sign, d.start, d.measureBaseline, d.recordInitialState, d.startLoad, d.upgrade, d.endLoad, d.judge,
-	}
-	for _, step := range steps {
-		if err := step(ctx); err != nil {
-			if d.load != nil {
-				d.load.abort()
-			}
-			return err
-		}
-	}
-	return nil
-}
-
 // build builds the old and the new version.
 func (d *demo) build(ctx context.Context) error {
-	begin := time.Now()
-	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-	if err := d.Build(ctx, d.Binary, module, "main.version="+demoOld); err != nil {
-		return err
-	}
-	values := []string{"main.version=" + demoNew}
-	if b := breaks[d.broken]; b.fault != faults.None {
+	var values []string
+	if b, broken := breaks[d.broken]; broken {
+		d.Wrap("Fault: ", b.does)
 		values = append(values, "main.spoilt="+string(b.fault))
 	}
-	if err := d.Build(ctx, next, module, values...); err != nil {
+
+	begin := time.Now()
+	if err := d.BuildVersions(ctx, product, module, values...); err != nil {
 		return err
 	}
 	d.Say("✓", "built     %s %s and %s from source in %s", product, demoOld, demoNew, show.Took(begin))
 	return nil
 }
 
-// sign creates a release key and a signed archive of the new version.
-func (d *demo) sign(ctx context.Context) error {
-	for _, args := range [][]string{
-		{"upgrade", "keygen", "--no-password", "--out", "release"},
-		{"upgrade", "pack", "--product", product, "--version", demoNew, "--counter", "2", "--out", d.archive, "release"},
-		{"upgrade", "sign", "--key", "release.key", d.archive},
-	} {
-		if err := d.Quiet(ctx, args...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (d *demo) sign(ctx context.Context) error { return d.Sign(ctx, d.Quiet, "--product", product) }
 
 // measureBaseline measures a baseline: it stops and starts each member, the leader last, and records the longest gap
 // between the clients' writes.
@@ -287,16 +219,16 @@ func (d *demo) client(fresh bool) *http.Client {
 	return show.Client(fresh, web.Trust(filepath.Join(d.Dir, "m1", "data")))
 }
 
-// clean stops all servers. It removes the demo's files, unless they are needed to debug a failure.
-func (d *demo) clean(interrupted bool) {
+// stop stops the clients, the observer and all servers.
+func (d *demo) stop() {
+	if d.load != nil {
+		d.load.abort()
+	}
+	d.watch.end()
+
 	var stopping sync.WaitGroup
 	for _, n := range d.nodes {
 		stopping.Go(n.stop)
 	}
 	stopping.Wait()
-	if interrupted || d.sum.OK {
-		os.RemoveAll(d.Dir)
-	} else {
-		d.Say("✗", "left for a look: %s", d.Dir)
-	}
 }

@@ -102,7 +102,7 @@ func breakHelp() string {
 
 // stageBadArchives stages a damaged and an unsigned archive, and checks that both are refused.
 func (d *demo) stageBadArchives(ctx context.Context) error {
-	good, err := os.ReadFile(filepath.Join(d.Dir, d.archive))
+	good, err := os.ReadFile(filepath.Join(d.Dir, d.Archive()))
 	if err != nil {
 		return err
 	}
@@ -243,7 +243,8 @@ func (d *demo) judgeUpgrade() {
 	}
 	for _, m := range s.Members {
 		if m.PIDAfter != m.PIDBefore || m.Restarts > 0 {
-			s.problem("%s: pid %d -> %d, %d restarts by the supervisor; it was to replace itself", m.ID, m.PIDBefore, m.PIDAfter, m.Restarts)
+			s.Problem("%s: pid %d -> %d, %d restarts by the supervisor; it was to replace itself",
+				m.ID, m.PIDBefore, m.PIDAfter, m.Restarts)
 		}
 	}
 	d.checkNoClientErrors()

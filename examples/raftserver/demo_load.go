@@ -20,12 +20,12 @@ const pace = 20 * time.Millisecond
 // A load keeps reading and writing at every member, and remembers every write
 // that was acknowledged.
 type load struct {
-	name  string        // prefix of the keys
-	limit time.Duration // time limit of a request, including its retries
-	nodes []*node
-	abort context.CancelFunc
-	stop  chan struct{}
-	done  sync.WaitGroup
+	name    string        // prefix of the keys
+	limit   time.Duration // time limit of a request, including its retries
+	nodes   []*node
+	ctx     context.Context
+	abort   context.CancelFunc
+	clients *show.Load
 
 	mu      sync.Mutex
 	writer  func() string     // names the only member that gets writes; nil if all do
@@ -48,26 +48,32 @@ type tally struct {
 	Longest ms     `json:"longest_wait_ms"` // slowest request, including its retries
 }
 
+// newLoad returns a load without clients.
+func newLoad(ctx context.Context, name string, limit time.Duration, nodes []*node) *load {
+	l := &load{name: name, limit: limit, nodes: nodes, acked: map[string]string{}, lastAck: time.Now()}
+	l.ctx, l.abort = context.WithCancel(ctx)
+	l.clients = show.NewLoad(l.ctx)
+	return l
+}
+
+// add starts the client h, which calls request with a pause in between.
+func (l *load) add(h *loadClient, pause time.Duration, request func(context.Context, *loadClient) error) {
+	h.load = l
+	context.AfterFunc(l.ctx, h.http.CloseIdleConnections)
+	l.clients.Add(pause, func() error {
+		h.count++
+		return request(l.ctx, h)
+	})
+}
+
 // startLoad starts three clients per member: a writer that uses new connections, a writer that keeps its connection,
 // and a reader. Each sleeps for pause between requests.
 func startLoad(ctx context.Context, name string, pause time.Duration, nodes []*node, client func(fresh bool) *http.Client) *load {
-	ctx, abort := context.WithCancel(ctx)
-	l := &load{name: name, limit: leaderTimeout, nodes: nodes, abort: abort, stop: make(chan struct{}), acked: map[string]string{}, lastAck: time.Now()}
+	l := newLoad(ctx, name, leaderTimeout, nodes)
 	for i := range nodes {
-		for kind, each := range []func(context.Context, *loadClient){l.write, l.write, l.read} {
-			h := &loadClient{load: l, home: i, kind: kind, http: client(kind == 0)}
-			l.done.Go(func() {
-				defer h.http.CloseIdleConnections()
-				for ; ctx.Err() == nil; h.count++ {
-					select {
-					case <-l.stop:
-						return
-					case <-time.After(pause):
-					}
-					each(ctx, h)
-				}
-			})
-		}
+		l.add(&loadClient{home: i, kind: 0, http: client(true)}, pause, l.write)
+		l.add(&loadClient{home: i, kind: 1, http: client(false)}, pause, l.write)
+		l.add(&loadClient{home: i, kind: 2, http: client(false)}, pause, l.read)
 	}
 	return l
 }
@@ -100,7 +106,7 @@ type loadClient struct {
 	http  *http.Client
 }
 
-func (l *load) write(ctx context.Context, h *loadClient) {
+func (l *load) write(ctx context.Context, h *loadClient) error {
 	key := fmt.Sprintf("%s-%s-%d-%d", l.name, l.nodes[h.home].id, h.kind, h.count)
 	value := fmt.Sprintf("%d", time.Now().UnixNano())
 	err := h.send(ctx, &l.writes, http.MethodPut, "/api/v3/kv/"+key, value)
@@ -109,19 +115,20 @@ func (l *load) write(ctx context.Context, h *loadClient) {
 	now := time.Now()
 	l.gapUntil(now)
 	if err != nil {
-		return
+		return err
 	}
 	l.acked[key] = value
 	l.order = append(l.order, key)
 	l.lastAck = now
+	return nil
 }
 
 // read reads one of the last hundred acknowledged keys, and counts it as missing after a 404.
-func (l *load) read(ctx context.Context, h *loadClient) {
+func (l *load) read(ctx context.Context, h *loadClient) error {
 	l.mu.Lock()
 	if len(l.order) == 0 {
 		l.mu.Unlock()
-		return
+		return nil
 	}
 	key := l.order[len(l.order)-1-h.count%min(len(l.order), 100)]
 	l.mu.Unlock()
@@ -132,6 +139,7 @@ func (l *load) read(ctx context.Context, h *loadClient) {
 		l.missing++
 		l.mu.Unlock()
 	}
+	return err
 }
 
 // send sends a request to the client's home member, and counts the result in t. After a network or server error it
@@ -182,8 +190,7 @@ func (l *load) end() {
 	l.mu.Lock()
 	l.gapUntil(time.Now())
 	l.mu.Unlock()
-	close(l.stop)
-	l.done.Wait()
+	l.clients.Stop()
 	l.abort()
 }
 

@@ -131,7 +131,10 @@ func TestLoadMisses(t *testing.T) {
 func TestLoadEndsWithSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLoad(t.Context(), "load", pace, nil, nil)
-		l.done.Go(func() { time.Sleep(time.Minute) })
+		l.clients.Add(pace, func() error {
+			time.Sleep(time.Minute)
+			return nil
+		})
 		time.Sleep(time.Second)
 		l.end()
 		if l.gap != time.Second {

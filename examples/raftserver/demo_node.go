@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,7 +11,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/internal/freeport"
 )
 
 // The demo's supervisor waits this long before it restarts a server that has exited or was killed. The second delay
@@ -145,25 +142,4 @@ func (n *node) awaitServing(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", n.id, err)
 	}
 	return nil
-}
-
-// freeAddresses returns count unused loopback addresses. They share a random loopback IP, if the system has more than
-// 127.0.0.1, as Linux does. The ports are below the ephemeral range, so that no outgoing connection takes one before
-// the server listens.
-func freeAddresses(count int) ([]string, error) {
-	host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
-	var addrs []string
-	for try := 0; len(addrs) < count; try++ {
-		l, err := net.Listen("tcp", fmt.Sprintf("%s:%d", host, 12000+rand.IntN(20000)))
-		switch {
-		case err == nil:
-			defer freeport.Release(l) // held until the end, so that no port is chosen twice
-			addrs = append(addrs, l.Addr().String())
-		case try > 100*count:
-			return nil, fmt.Errorf("find a free port: %w", err)
-		case len(addrs) == 0:
-			host = "127.0.0.1"
-		}
-	}
-	return addrs, nil
 }

@@ -3,11 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
-	"runtime"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -15,7 +12,7 @@ import (
 
 // judge compares the final state of the cluster with the expected outcome, and records the findings in the summary.
 func (d *demo) judge(ctx context.Context) (err error) {
-	d.target, err = show.FileDigest(filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product))
+	d.target, err = show.FileDigest(d.Released(product))
 	if err != nil {
 		return err
 	}
@@ -50,23 +47,12 @@ func (d *demo) recordMember(ctx context.Context, n *node, m *memberSummary) (err
 	return ctx.Err()
 }
 
-// report prints the summary, and returns an error that lists the problems, if any.
-func (d *demo) report(stdout io.Writer) error {
-	if d.json {
-		if err := show.PrintJSON(stdout, d.sum); err != nil {
-			return err
-		}
-	} else if d.sum.Findings != nil {
-		d.printSummary()
-	}
-	if !d.sum.OK {
-		return errors.New("not as promised: " + strings.Join(d.sum.Problems, "; "))
-	}
-	return nil
-}
-
 func (d *demo) printSummary() {
 	s := d.sum
+	if s.Findings == nil {
+		return // the demo has failed before the upgrade ended
+	}
+
 	for _, f := range s.Findings {
 		mark := "✓"
 		if !f.Seen {

@@ -2,15 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,13 +15,13 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/examples/internal/web"
-	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // start runs the old version as a cluster, and waits until it has a leader and
 // every member serves.
 func (d *demo) start(ctx context.Context) error {
 	begin := time.Now()
+	d.Env = []string{"RAFTKVD_DATA=" + filepath.Join(d.Dir, "m1", "data")}
 	memberFlags, err := d.installAll()
 	if err != nil {
 		return err
@@ -61,7 +58,7 @@ func (d *demo) installAll() (memberFlags []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := freeAddresses(2 * d.size)
+	addrs, err := show.FreeAddresses(2 * d.size)
 	if err != nil {
 		return nil, err
 	}
@@ -123,23 +120,15 @@ func (d *demo) awaitHealthy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for limit := time.Now().Add(time.Minute); ; {
+	return show.Await(ctx, time.Minute, 20*time.Millisecond, func() error {
 		s, err := client.Status(ctx)
-		unhealthy := slices.DeleteFunc(s.Members, func(m upgrade.StatusMember) bool { return m.Healthy })
-		switch {
-		case err != nil:
-			return err
-		case len(unhealthy) == 0:
-			return nil
-		case time.Now().After(limit):
-			return fmt.Errorf("%s of the new cluster does not get well", unhealthy[0].ID)
+		for _, m := range s.Members {
+			if !m.Healthy {
+				return fmt.Errorf("%s of the new cluster is unhealthy", m.ID)
+			}
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
+		return err
+	})
 }
 
 // install creates a member's directory, with its certificate, accounts and its own copy of the binary. It returns the
@@ -166,7 +155,7 @@ func (d *demo) install(m member, listen, accounts string, authority *democerts.A
 		filepath.Join(accounts, "token.key"): filepath.Join(data, "token.key"),
 		filepath.Join(dir, democerts.CAFile): filepath.Join(data, "server.crt"),
 	} {
-		if err := copyFile(from, to); err != nil {
+		if err := show.CopyFile(from, to); err != nil {
 			return nil, err
 		}
 	}
@@ -191,26 +180,4 @@ func (d *demo) install(m member, listen, accounts string, authority *democerts.A
 	n.kept = show.Client(false, web.Trust(data))
 	n.caller, err = show.CallerAt(m.url, data)
 	return n, err
-}
-
-// copyFile copies a file with its mode. It blocks forks meanwhile, because a child would inherit the open file, and a
-// binary that is open for writing cannot be executed (golang/go#22315).
-func copyFile(from, to string) error {
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	r, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	info, err := r.Stat()
-	if err != nil {
-		return err
-	}
-	w, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode())
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(w, r)
-	return errors.Join(err, w.Close())
 }

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 // summary holds the results of the demo. --json prints it.
 type summary struct {
-	OK       bool     `json:"ok"`
-	Problems []string `json:"problems"`
+	show.Outcome
 
 	Break    string    `json:"break,omitempty"`
 	Promised string    `json:"promised,omitempty"` // the documented outcome of Break
@@ -51,8 +51,6 @@ type summary struct {
 	Analysis *upgradeapi.StatusAnalysis `json:"analysis,omitempty"`
 
 	Began time.Time `json:"began,omitzero"`
-	Dir   string    `json:"dir"`
-	Kept  bool      `json:"kept"`
 }
 
 // memberSummary holds the results for one member.
@@ -81,16 +79,12 @@ type finding struct {
 	Detail  string `json:"detail,omitempty"`
 }
 
-func (s *summary) problem(format string, args ...any) {
-	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
-}
-
 // addFinding records whether a promise was kept, and adds a problem if not. detail and args describe the observation.
 func (s *summary) addFinding(ok bool, promise, detail string, args ...any) {
 	f := finding{Promise: promise, Seen: ok, Detail: fmt.Sprintf(detail, args...)}
 	s.Findings = append(s.Findings, f)
 	if !ok {
-		s.problem("%s: %s", promise, f.Detail)
+		s.Problem("%s: %s", promise, f.Detail)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -245,8 +246,8 @@ func TestReportJSON(t *testing.T) {
 	d := good()
 	d.judgeUpgrade()
 	var out bytes.Buffer
-	d.Out, d.json, d.sum.OK = &out, true, true
-	if err := d.report(&out); err != nil {
+	d.Out, d.JSON, d.sum.OK = &out, true, true
+	if err := d.Report(show.Story{Summary: &d.sum, Print: d.printSummary}, &out); err != nil {
 		t.Fatal(err)
 	}
 	var s summary

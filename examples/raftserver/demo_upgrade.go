@@ -16,10 +16,10 @@ func (d *demo) upgrade(ctx context.Context) error {
 	if d.broken == "ARCHIVE" {
 		return d.stageBadArchives(ctx)
 	}
-	if err := d.Check(ctx, d.archive); err != nil {
+	if err := d.Check(ctx, d.Archive()); err != nil {
 		return err
 	}
-	for _, args := range [][]string{{"upgrade", "stage", d.archive}, {"upgrade", "start"}} {
+	for _, args := range [][]string{{"upgrade", "stage", d.Archive()}, {"upgrade", "start"}} {
 		if err := d.Quiet(ctx, args...); err != nil {
 			return err
 		}

@@ -52,11 +52,11 @@ func TestFullDisk(t *testing.T) {
 	filler := filepath.Join(disk, "filler")
 	must(os.WriteFile(filler, make([]byte, free()-16<<20), 0o600))
 	check := show.Scene{Dir: d.Dir, Binary: d.Binary, Env: []string{"RAFTKVD_DATA=" + filepath.Join(d.nodes[0].dir, "data")}}
-	screen, _ := termtest.Run(t, check.Prepare(ctx, "upgrade", "check", d.archive))
+	screen, _ := termtest.Run(t, check.Prepare(ctx, "upgrade", "check", d.Archive()))
 	runbook().Check(t, "disk", strings.ReplaceAll(screen, d.Dir, "/srv"), "m3  store-space", "  seen ")
 	for _, n := range d.nodes {
 		var failed *exec.ExitError
-		_, err := d.runCommand(t, d.Binary, n, "stage", d.archive)
+		_, err := d.runCommand(t, d.Binary, n, "stage", d.Archive())
 		if !errors.As(err, &failed) || failed.ExitCode() == upgradecmd.CodeOK || !strings.Contains(string(failed.Stderr), "m3") || !strings.Contains(string(failed.Stderr), "free") {
 			t.Fatalf("staged at %s: %v: %s", n.id, err, failed.Stderr)
 		}
@@ -65,7 +65,7 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	must(os.Remove(filler))
-	for _, args := range [][]string{{"stage", d.archive}, {"start", "--watch"}} {
+	for _, args := range [][]string{{"stage", d.Archive()}, {"start", "--watch"}} {
 		if out, err := d.runCommand(t, d.Binary, d.nodes[0], args...); err != nil {
 			t.Fatalf("%q: %v\n%s", args, err, out)
 		}

@@ -3,88 +3,25 @@ package main
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// build builds the binary once. release patches a copy to get any version or fault.
-var build = sync.OnceValues(func() ([]byte, error) {
-	dir, err := os.MkdirTemp("", "raftkvd-test-")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(dir)
-	binary := filepath.Join(dir, product)
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+firstVersion+" -X main.spoilt="+faultPlaceholder, "-o", binary, ".")
-	if tiertest.Selected() == tiertest.Proof {
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // a binary with cgo cannot drop its capabilities
-	}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return os.ReadFile(binary)
-})
-
-func built(t testing.TB) []byte {
-	t.Helper()
-	binary, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return binary
-}
-
-// sharedDir has the builds of released commits, and a go command for the demos that links each
-// of their binaries only once.
-var sharedDir string
-
-const cachingGoScript = `#!/bin/sh
-set -e
-for arg; do
-	case $last in
-	-o) out=$arg ;;
-	-ldflags) cached=${0%/*}/$(echo "$arg" | cksum | tr ' ' -) ;;
-	esac
-	last=$arg
-done
-if [ -e "$cached" ]; then
-	mkdir -p "${out%/*}"
-	exec cp "$cached" "$out"
-fi
-PATH=${PATH#*:} go "$@"
-cp "$out" "$cached.$$"
-mv "$cached.$$" "$cached"
-`
+var builds = &servertest.Builds{Product: product, Package: ".", Variables: []string{"main.spoilt"}}
 
 func TestMain(m *testing.M) {
-	proctest.Guard()
-	flag.Parse()
-	proctest.Overlap(2) // clusters at a time
-	var err error
-	if sharedDir, err = os.MkdirTemp("", "raftkvd-go-"); err == nil {
-		err = os.WriteFile(filepath.Join(sharedDir, "go"), []byte(cachingGoScript), 0o755)
+	if tiertest.Selected() == tiertest.Proof {
+		builds.Env = []string{"CGO_ENABLED=0"} // a binary with cgo cannot drop its capabilities
 	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	os.RemoveAll(sharedDir)
-	os.Exit(code)
+	servertest.Main(m, 2, builds) // clusters at a time
 }
 
 // startDemo starts the demo command.
@@ -93,15 +30,8 @@ func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	if testing.Short() {
 		t.Skip("builds programs and runs a cluster")
 	}
-	binary := filepath.Join(t.TempDir(), product)
-	text := release(built(t), 0, faults.None)
-	syscall.ForkLock.RLock() // as in copyFile
-	err := os.WriteFile(binary, text, 0o755)
-	if syscall.ForkLock.RUnlock(); err != nil {
-		t.Fatal(err)
-	}
-	path := "PATH=" + sharedDir + ":" + os.Getenv("PATH")
-	return showtest.Start(t, binary, []string{path}, append([]string{"demo"}, args...)...)
+	env := []string{showtest.CachingPath(t, builds)}
+	return showtest.Start(t, builds.Binary(t, firstVersion), env, append([]string{"demo"}, args...)...)
 }
 
 // runDemo runs a demo that must succeed.

@@ -22,7 +22,7 @@ func TestEarlierAlarm(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	released := func(n int) string {
-		return committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+versionName(n))
+		return releasedBinary(t, committest.Oldest, versionName(n))
 	}
 	c := newTestCluster(t)
 	c.begin(released(0))
@@ -93,7 +93,7 @@ func (c *testCluster) stageBinary(n int, binary string) {
 	c.t.Helper()
 	path := filepath.Join(c.Dir, releasePath)
 	c.must(os.Remove(path))
-	c.must(copyFile(binary, path))
+	c.must(show.CopyFile(binary, path))
 
 	var err error
 	c.digests[n], err = show.FileDigest(path)

@@ -37,9 +37,9 @@ func TestEarlier(t *testing.T) {
 	}
 	d := newTestDemo(t)
 	dir := d.Dir
-	old := committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+demoOld)
+	old := releasedBinary(t, committest.Oldest, demoOld)
 	now := filepath.Join(dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-	must(copyFile(old, d.Binary))
+	must(show.CopyFile(old, d.Binary))
 	must(d.Build(ctx, now, module, "main.version="+demoNew))
 	must(d.sign(ctx))
 	must(d.start(ctx))
@@ -86,7 +86,7 @@ func TestEarlier(t *testing.T) {
 	}
 
 	// Halfway through, an upgraded member receives a rollback request while an older one coordinates.
-	order(now, d.nodes[0], "stage", d.archive)
+	order(now, d.nodes[0], "stage", d.Archive())
 	order(now, d.nodes[0], "start")
 	order(now, d.upgraded(ctx, t), "rollback", "--now", "--yes", "--watch")
 	for _, n := range d.nodes {
@@ -96,10 +96,10 @@ func TestEarlier(t *testing.T) {
 	}
 	order(old, d.nodes[1], "unstage", "--yes")
 
-	order(old, d.nodes[0], "stage", d.archive)
+	order(old, d.nodes[0], "stage", d.Archive())
 	switchVersion(old, "upgrade", demoOld, demoNew, "start", "--watch")
 	switchVersion(old, "rollback", demoNew, demoOld, "rollback", "--yes", "--watch")
-	order(old, d.nodes[0], "stage", d.archive)
+	order(old, d.nodes[0], "stage", d.Archive())
 	switchVersion(now, "upgrade", demoOld, demoNew, "start", "--watch")
 	order(old, d.nodes[2], "commit", "--yes")
 
@@ -136,4 +136,10 @@ func summarize(t *testing.T, status []byte) statusSummary {
 		got.Members += fmt.Sprintf("%s runs %s and keeps %s; ", m.ID, m.Version, keeps)
 	}
 	return got
+}
+
+// releasedBinary returns the path of a raftkvd that is built from a released commit. values are further linker flags.
+func releasedBinary(t testing.TB, commit, version string, values ...string) string {
+	t.Helper()
+	return committest.Build(t, builds.Dir(t), commit, "examples/raftserver", append(values, "main.version="+version)...)
 }

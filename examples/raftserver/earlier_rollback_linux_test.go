@@ -14,7 +14,7 @@ func TestEarlierRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	released := func(n int) string {
-		return committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+versionName(n))
+		return releasedBinary(t, committest.Oldest, versionName(n))
 	}
 	c := newTestCluster(t)
 	c.begin(released(0))

@@ -156,10 +156,9 @@ func (f *fleet) remembered() {
 func (f *fleet) notExecutable() {
 	l, was := f.steady(), f.infos()
 	f.way = ""
-	whole := f.binary
-	f.binary = whole[:8192]
+	f.truncated = true
 	f.stage()
-	f.binary = whole
+	f.truncated = false
 	_, err := f.client().Run(f.t.Context(), startPlainly)
 	f.refused("start", err, f.boxes[0])
 	f.unstage()

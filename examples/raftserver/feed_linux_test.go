@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -90,11 +91,11 @@ func TestFeedBehindNginx(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	hosttest.Tool(t, "nginx")
 	t.Parallel()
-	addresses, err := freeAddresses(2)
+	addresses, err := show.FreeAddresses(2)
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &group{t: t, size: 3, binary: built(t), supervised: true,
+	g := &group{t: t, size: 3, supervised: true,
 		args: []string{"--feed", "http://" + addresses[0], "--feed-interval", "500ms"}}
 	f := g.start()
 	f.begin(t)

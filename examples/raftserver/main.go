@@ -1,6 +1,6 @@
 // Command raftserver is raftkvd, a small HTTP key-value store replicated with hashicorp/raft. It upgrades itself one
-// member at a time, the leader last. upgrade.go connects it to the library, and the subcommand "demo" upgrades a whole
-// cluster.
+// member at a time, the leader last. upgrade.go connects it to the library. The files demo*.go add the subcommand
+// "demo", which upgrades a whole cluster.
 package main
 
 import (
@@ -42,7 +42,6 @@ func main() {
 	root.SetFlagErrorFunc(upgradecmd.FlagError)
 	root.AddCommand(
 		serveCommand(),
-		demoCommand(),
 		upgradeCommand(),
 		membersCommand(),
 		web.TokenCommand(dataDir(), "RAFTKVD_DATA"),

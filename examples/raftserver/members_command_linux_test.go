@@ -18,9 +18,7 @@ import (
 func TestMembersCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	d := newTestDemo(t)
-	if err := os.WriteFile(d.Binary, release(built(t), 0, faults.None), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	writeRelease(t, d.Binary, 0, faults.None)
 	run := func(data string, args ...string) (string, error) {
 		s := show.Scene{Dir: d.Dir, Binary: d.Binary, Env: []string{"RAFTKVD_DATA=" + data}}
 		out, err := s.Prepare(t.Context(), args...).CombinedOutput()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -34,7 +35,8 @@ func TestEarlierOutput(t *testing.T) {
 	must(t, d.sign(ctx))
 	must(t, d.start(ctx))
 	must(t, d.awaitHealthy(ctx))
-	if screen, _ := d.runCommand(t, d.Binary, d.nodes[0], "--yes", d.archive); !bytes.Contains(screen, []byte(words)) {
+	screen, _ := d.runCommand(t, d.Binary, d.nodes[0], "--yes", d.Archive())
+	if !bytes.Contains(screen, []byte(words)) {
 		t.Errorf("the result does not show the panic:\n%s", screen)
 	}
 	status := func(t *testing.T, n *node) (s upgrade.Status, text []byte) {
@@ -67,10 +69,10 @@ func TestEarlierOutput(t *testing.T) {
 		}
 		return nil
 	}))
-	released := committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+demoOld)
+	released := releasedBinary(t, committest.Oldest, demoOld)
 	other.stop()
 	must(t, os.Remove(other.binary))
-	must(t, copyFile(released, other.binary))
+	must(t, show.CopyFile(released, other.binary))
 	must(t, other.start())
 	must(t, other.awaitServing(ctx))
 	if _, text := status(t, other); !bytes.Contains(text, []byte(words)) {

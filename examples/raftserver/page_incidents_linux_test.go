@@ -22,7 +22,7 @@ type operator struct {
 // newOperator starts a cluster, and logs in at the page of a follower.
 func newOperator(t *testing.T) *operator {
 	tiertest.Need(t, tiertest.Proof)
-	g := &group{t: t, size: 3, binary: built(t), supervised: true, args: []string{"--member-timeout", "10m"}}
+	g := &group{t: t, size: 3, supervised: true, args: []string{"--member-timeout", "10m"}}
 	f := g.start()
 	o := &operator{f: f, own: f.follower()}
 	o.Browser = browsertest.Start(t, browsertest.Config{Trust: f.pins(), Patience: 90 * time.Second})

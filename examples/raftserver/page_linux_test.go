@@ -59,7 +59,7 @@ func logInAt(t *testing.T, b *browsertest.Browser, n *node) {
 func TestPageFailsOverToTheOldestLibrary(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	c := newTestCluster(t)
-	c.begin(committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+versionName(0)))
+	c.begin(releasedBinary(t, committest.Oldest, versionName(0)))
 	c.stage(1, faults.None)
 	c.run(upgradecmd.CodeOK, c.nodes[0], "start", "--pause-after", "1")
 	var pins []string
@@ -95,7 +95,7 @@ func TestPageFailsOverToTheOldestLibrary(t *testing.T) {
 // working.
 func TestPage(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	g := &group{t: t, size: 3, binary: built(t), args: []string{"--member-timeout", "10m"}} // a member is held for long
+	g := &group{t: t, size: 3, args: []string{"--member-timeout", "10m"}} // a member is held for long
 	f := g.start()
 	f.t = t
 	b := browsertest.Start(t, browsertest.Config{Trust: f.pins(), Patience: waitLimit})

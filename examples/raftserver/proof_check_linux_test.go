@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -57,24 +58,14 @@ func (f *fleet) steady() *load {
 	for _, b := range f.boxes {
 		nodes = append(nodes, b.node)
 	}
-	ctx, abort := context.WithCancel(f.t.Context())
-	l := &load{name: fmt.Sprintf("v%d", f.next), limit: waitLimit, nodes: nodes, abort: abort, stop: make(chan struct{}), acked: map[string]string{}, lastAck: time.Now()}
+	l := newLoad(f.t.Context(), fmt.Sprintf("v%d", f.next), waitLimit, nodes)
 	client := func(fresh bool) *http.Client {
 		return show.Client(fresh, web.Trust(filepath.Join(f.boxes[0].dir, "data")))
 	}
 	for i := range nodes {
-		h := &loadClient{load: l, home: i, kind: i % 2, http: client(i%2 == 0)}
-		l.done.Go(func() {
-			defer h.http.CloseIdleConnections()
-			for ; ctx.Err() == nil; h.count++ {
-				select {
-				case <-l.stop:
-					return
-				case <-time.After(100 * time.Millisecond):
-				}
-				l.write(ctx, h)
-				l.read(ctx, h)
-			}
+		h := &loadClient{home: i, kind: i % 2, http: client(i%2 == 0)}
+		l.add(h, 100*time.Millisecond, func(ctx context.Context, h *loadClient) error {
+			return errors.Join(l.write(ctx, h), l.read(ctx, h))
 		})
 	}
 	return l

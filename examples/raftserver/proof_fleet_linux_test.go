@@ -15,14 +15,16 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/examples/internal/web"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
 // waitLimit is the time limit of each wait, with a margin for a busy machine.
-const waitLimit = 4 * time.Minute
+const waitLimit = servertest.DefaultTimeout
 
 // A fleet is a cluster of real processes that is upgraded again and again. The
 // test acts on it from outside, and an observer looks on.
@@ -34,7 +36,6 @@ type fleet struct {
 	breakpoints *breakpointServer
 	record      *recorder
 	key         archive.PrivateKey
-	binary      []byte // the unpatched build
 	env         []string
 	next        int    // version that is staged, or was last
 	later       []*box // configured members that have not been started
@@ -42,6 +43,7 @@ type fleet struct {
 	supervised bool        // members that exit unexpectedly are restarted
 	watched    bool        // by their watchdogs rather than by the test
 	way        faults.Kind // the fault of the next version
+	truncated  bool        // the binary of the next version is cut off
 	cancelled  []string    // versions whose runs were cancelled
 
 	mu       sync.Mutex
@@ -55,7 +57,7 @@ type fleet struct {
 func (g *group) start() *fleet {
 	t, size := g.t, g.size
 	t.Helper()
-	f := &fleet{binary: g.binary, supervised: g.supervised, watched: g.watched}
+	f := &fleet{supervised: g.supervised, watched: g.watched}
 	dir, err := os.MkdirTemp("", "proof-") // short, because socket paths are limited
 	if err != nil {
 		t.Fatal(err)
@@ -71,10 +73,7 @@ func (g *group) start() *fleet {
 		t.Fatal(err)
 	}
 	f.must(os.WriteFile(filepath.Join(dir, "release.pub"), []byte(f.key.Public().Text()), 0o600))
-	first := release(f.binary, 0, faults.None)
-	f.must(os.WriteFile(f.d.Binary, first, 0o755))
-	f.must(os.Chmod(f.d.Binary, 0o755))
-	f.digests[0] = string(archive.DigestOf(first))
+	f.digests[0] = writeRelease(t, f.d.Binary, 0, faults.None)
 	f.install(size, g.later, g.args)
 	f.boxes, f.later = f.boxes[:size:size], f.boxes[size:]
 	for _, b := range f.boxes {
@@ -93,7 +92,7 @@ func (f *fleet) install(size, later int, args []string) {
 	f.t.Helper()
 	authority, err := democerts.New()
 	f.must(err)
-	addrs, err := freeAddresses(2 * (size + later))
+	addrs, err := show.FreeAddresses(2 * (size + later))
 	f.must(err)
 	accounts := filepath.Join(f.d.Dir, "accounts")
 	f.must(os.Mkdir(accounts, 0o700))

@@ -54,8 +54,7 @@ type group struct {
 	name string
 	play func(g *group)
 
-	binary              []byte // the unpatched build
-	size, later         int    // numbers of initial members, and of members that may join later
+	size, later         int // numbers of initial members, and of members that may join later
 	args                []string
 	supervised, watched bool // as in fleet
 
@@ -82,7 +81,7 @@ func runGroups(t *testing.T, groups []*group) {
 		}
 		t.Run(g.name, func(t *testing.T) {
 			t.Parallel()
-			g.t, g.binary = t, built(t)
+			g.t = t
 			g.play(g)
 		})
 	}

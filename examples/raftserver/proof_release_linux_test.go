@@ -5,48 +5,57 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
+	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
+	"github.com/leaderlast/leaderlast/examples/internal/show"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// firstVersion is linked into the binary. Later versions are made by patching its digits, which is much faster than
-// building.
+// firstVersion is versionName(0).
 const firstVersion = "7.0.000"
 
 func versionName(n int) string { return fmt.Sprintf("7.0.%03d", n) }
 
-// faultPlaceholder is the placeholder for a fault name in the binary. It is long enough for any name, and trailing
-// spaces are ignored.
-const faultPlaceholder = "spoilt-in-this-way"
-
-// release returns a copy of the built binary, patched to version n and the given fault.
-func release(binary []byte, n int, way faults.Kind) []byte {
-	made := bytes.ReplaceAll(binary, []byte(faultPlaceholder), fmt.Appendf(nil, "%-*s", len(faultPlaceholder), way))
-	return bytes.ReplaceAll(made, []byte(firstVersion), []byte(versionName(n)))
+// writeRelease writes the binary of version n with the given fault, and returns its digest.
+func writeRelease(t testing.TB, path string, n int, way faults.Kind) (digest string) {
+	t.Helper()
+	builds.Write(t, path, versionName(n), "main.spoilt="+string(way))
+	digest, err := show.FileDigest(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return digest
 }
 
 // archive makes the release of version n.
 func (f *fleet) archive(n int) []byte {
 	f.t.Helper()
-	next := release(f.binary, n, f.way)
-	f.mu.Lock()
-	f.digests[n] = string(archive.DigestOf(next))
-	f.mu.Unlock()
 	file := filepath.Join(f.d.Dir, "next")
-	f.must(os.WriteFile(file, next, 0o755))
-	var packed, signed bytes.Buffer
-	_, err := archive.Pack(&packed, archive.PackConfig{
-		Manifest: archive.Manifest{Product: product, Version: versionName(n), Counter: uint64(n + 1)}, Stored: true,
-		Files: []archive.PackFile{{Name: "bin/" + runtime.GOOS + "/" + runtime.GOARCH + "/" + product, Path: file, Executable: true}},
-	})
+	writeRelease(f.t, file, n, f.way)
+	if f.truncated {
+		f.must(os.Truncate(file, 8192))
+	}
+	digest, err := show.FileDigest(file)
 	f.must(err)
-	f.must(archive.Sign(&signed, bytes.NewReader(packed.Bytes()), int64(packed.Len()), f.key, ""))
-	return signed.Bytes()
+	f.mu.Lock()
+	f.digests[n] = digest
+	f.mu.Unlock()
+
+	member := path.Join("bin", runtime.GOOS, runtime.GOARCH, product)
+	signed, err := servertest.Pack(archive.PackConfig{
+		Manifest: archive.Manifest{Product: product, Version: versionName(n), Counter: uint64(n + 1)},
+		Files:    []archive.PackFile{{Name: member, Path: file, Executable: true}},
+		Stored:   true,
+	}, f.key)
+	f.must(err)
+	return signed
 }
 
 // stage makes the next version and stages it at a member.

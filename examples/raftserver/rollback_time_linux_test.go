@@ -54,7 +54,7 @@ func timeRollback(t *testing.T, library string, b breakage, operator bool) time.
 		if library != committest.Oldest {
 			return c.write("built/"+versionName(n), n, fault)
 		}
-		return committest.Build(t, sharedDir, library, "examples/raftserver", "main.version="+versionName(n), "main.spoilt="+string(fault))
+		return releasedBinary(t, library, versionName(n), "main.spoilt="+string(fault))
 	}
 	good, bad := binary(0, faults.None), binary(1, b.fault)
 	c.begin(good)

@@ -30,7 +30,7 @@ func BenchmarkRolls(b *testing.B) {
 	d.Out, d.Env = io.Discard, []string{"RAFTKVD_DATA=" + filepath.Join(d.Dir, "m1", "data")}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
 	must(os.MkdirAll(filepath.Dir(next), 0o755))
-	must(os.WriteFile(d.Binary, release(built(b), 0, faults.None), 0o755))
+	writeRelease(b, d.Binary, 0, faults.None)
 	must(d.Command(ctx, "upgrade", "keygen", "--no-password", "--out", "release"))
 	must(d.start(ctx))
 
@@ -55,20 +55,20 @@ func BenchmarkRolls(b *testing.B) {
 			must(d.measureBaseline(ctx))
 			bareGaps, bareTotals = append(bareGaps, d.sum.BareGap), append(bareTotals, d.sum.BareSum)
 		}
-		must(os.WriteFile(next, release(built(b), n, faults.None), 0o755))
+		writeRelease(b, next, n, faults.None)
 		must(d.Command(ctx, "upgrade", "pack", "--product", product, "--version", versionName(n),
-			"--counter", strconv.Itoa(n+1), "--stored", "--out", d.archive, "release"))
-		must(d.Command(ctx, "upgrade", "sign", "--key", "release.key", d.archive))
+			"--counter", strconv.Itoa(n+1), "--stored", "--out", d.Archive(), "release"))
+		must(d.Command(ctx, "upgrade", "sign", "--key", "release.key", d.Archive()))
 		must(d.awaitHealthy(ctx))
 
-		stageGaps = append(stageGaps, gapDuring(n, "stage", d.archive))
+		stageGaps = append(stageGaps, gapDuring(n, "stage", d.Archive()))
 		gaps = append(gaps, gapDuring(n, "start", "--watch"))
 
 		s, err := client.Status(ctx)
 		must(err)
 		totals = append(totals, ms(s.Run.FinishedAt.Sub(*s.Run.StartedAt)))
 		must(client.Unstage(ctx))
-		must(os.Remove(filepath.Join(d.Dir, d.archive)))
+		must(os.Remove(filepath.Join(d.Dir, d.Archive())))
 		if n%7 == 1 {
 			d.load = startLoad(ctx, "idle"+versionName(n), pace, d.nodes, d.client)
 			d.load.warm(ctx)

@@ -232,9 +232,7 @@ func (n *runbookCluster) runs(pid int) bool {
 // archive makes the release of a version, signed.
 func (n *runbookCluster) archive(version int, way faults.Kind) {
 	n.Helper()
-	if err := os.WriteFile(filepath.Join(n.dir, "next"), release(built(n.T), version, way), 0o755); err != nil {
-		n.Fatal(err)
-	}
+	writeRelease(n.T, filepath.Join(n.dir, "next"), version, way)
 	name := "raftkvd-" + versionName(version) + ".zip"
 	n.types(".", fmt.Sprintf(`rm -f %[1]s
 ./raftkvd upgrade pack --version %[2]s --counter %[3]d --out %[1]s bin/linux/$(go env GOARCH)/raftkvd=next
@@ -278,9 +276,7 @@ func TestOperating(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.end() })
-	if err := os.WriteFile(filepath.Join(n.dir, product), release(built(t), 0, faults.None), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	writeRelease(t, filepath.Join(n.dir, product), 0, faults.None)
 	set := n.blocks("Set up the example cluster")
 	n.types(".", set[0]+strings.Replace(set[1], "keygen", "keygen --no-password", 1), 0)
 	for _, id := range []string{"m1", "m2", "m3"} {

@@ -151,7 +151,7 @@ func serveCommand() *cobra.Command {
 // serve runs the member until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
 	// Only tests and the demo set a fault. Without one, the calls of s.faults do nothing.
-	s.faults, err = faults.New(strings.TrimSpace(spoilt), s.log.Error)
+	s.faults, err = faults.New(spoilt, s.log.Error)
 	if err != nil {
 		return err
 	}

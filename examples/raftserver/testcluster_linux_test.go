@@ -9,14 +9,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -55,12 +53,7 @@ func (c *testCluster) must(err error) {
 func (c *testCluster) write(path string, n int, way faults.Kind) string {
 	c.t.Helper()
 	path = filepath.Join(c.Dir, path)
-	binary := release(built(c.t), n, way)
-	c.must(os.MkdirAll(filepath.Dir(path), 0o755))
-	syscall.ForkLock.RLock() // as in copyFile
-	defer syscall.ForkLock.RUnlock()
-	c.must(os.WriteFile(path, binary, 0o755))
-	c.digests[n] = string(archive.DigestOf(binary))
+	c.digests[n] = writeRelease(c.t, path, n, way)
 	return path
 }
 
@@ -75,7 +68,7 @@ func (c *testCluster) begin(binary string) {
 func (c *testCluster) startMembers(binary string) {
 	c.t.Helper()
 	ctx := c.t.Context()
-	c.must(copyFile(binary, c.Binary))
+	c.must(show.CopyFile(binary, c.Binary))
 	c.must(c.Quiet(ctx, "upgrade", "keygen", "--no-password", "--out", "release"))
 	c.must(c.start(ctx))
 	c.must(c.awaitHealthy(ctx))
@@ -134,13 +127,7 @@ func (c *testCluster) run(code int, n *node, args ...string) string {
 
 func (c *testCluster) await(what string, done func() bool) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), waitLimit)
-	defer cancel()
-	for !done() {
-		if wait.For(ctx, 100*time.Millisecond) != nil {
-			c.t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	servertest.Await(c.t, waitLimit, what, done)
 }
 
 func (c *testCluster) status() upgrade.Status {

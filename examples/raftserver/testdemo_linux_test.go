@@ -17,14 +17,15 @@ func newTestDemo(t testing.TB) *demo {
 		t.Fatal(err)
 	}
 	d := &demo{size: 3, minHealthy: 500 * time.Millisecond, memberTimeout: time.Minute}
-	d.Out, d.Dir, d.Binary, d.archive = t.Output(), dir, filepath.Join(dir, product), "./next.zip"
+	d.Scene = show.Scene{Product: product, Out: t.Output(), Dir: dir, Binary: filepath.Join(dir, product)}
 	t.Cleanup(func() {
 		for _, n := range d.nodes {
 			if p := n.running(); p != nil && t.Failed() {
 				t.Logf("log of %s:\n%s", n.id, p.LastLog())
 			}
 		}
-		d.clean(true)
+		d.stop()
+		os.RemoveAll(dir)
 	})
 	return d
 }

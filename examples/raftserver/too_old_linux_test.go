@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -14,10 +15,10 @@ import (
 // installReleased manually installs the first version on n, built with a released commit.
 func (c *testCluster) installReleased(n *node, commit string) {
 	c.t.Helper()
-	binary := committest.Build(c.t, sharedDir, commit, "examples/raftserver", "main.version="+versionName(0))
+	binary := releasedBinary(c.t, commit, versionName(0))
 	n.stop()
 	c.must(os.Remove(n.binary))
-	c.must(copyFile(binary, n.binary))
+	c.must(show.CopyFile(binary, n.binary))
 	c.must(n.start())
 	c.must(n.awaitServing(c.t.Context()))
 	c.must(c.awaitHealthy(c.t.Context()))
@@ -76,7 +77,7 @@ func TestCanaryRefusesTooOldMember(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
 	c := newTestCluster(t)
-	c.begin(committest.Build(t, sharedDir, committest.Oldest, "examples/raftserver", "main.version="+versionName(0)))
+	c.begin(releasedBinary(t, committest.Oldest, versionName(0)))
 	c.stage(1, faults.None)
 	old := c.nodes[2] // it is not the canary
 	c.installReleased(old, committest.TooOld)

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -25,10 +24,6 @@ const (
 
 // followFeed demonstrates automatic updates, with a good release and one that crashes after it was accepted.
 func (d *demo) followFeed(ctx context.Context) error {
-	if err := d.buildFeedReleases(ctx); err != nil {
-		return err
-	}
-
 	// The feed is a directory on a web server.
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -98,17 +93,15 @@ func (d *demo) installGood(ctx context.Context) error {
 	if err := d.Command(ctx, "upgrade", "available"); err != nil {
 		return err
 	}
-	load, err := d.startLoad(ctx)
-	if err != nil {
-		return err
+	installed := func(s upgrade.Status) bool {
+		return s.Status == "finished" && s.Members[0].Version == demoNew && s.Members[0].Bake != nil
 	}
-	err = d.Command(ctx, "upgrade", "auto", "install", "--min-age", "0")
-	if err == nil {
-		err = d.await(ctx, demoNew+" was downloaded and installed automatically, and is in its bake time", func(s upgrade.Status) bool {
-			return s.Status == "finished" && s.Members[0].Version == demoNew && s.Members[0].Bake != nil
-		})
-	}
-	d.sum.Requests, d.sum.Failed, d.sum.LongestGapMS, d.sum.FirstFailure = load.stop()
+	err := d.underLoad(ctx, func(ctx context.Context) error {
+		if err := d.Command(ctx, "upgrade", "auto", "install", "--min-age", "0"); err != nil {
+			return err
+		}
+		return d.await(ctx, demoNew+" was downloaded and installed automatically, and is in its bake time", installed)
+	})
 	if err != nil {
 		return err
 	}
@@ -165,28 +158,21 @@ func (d *demo) surviveBad(ctx context.Context) error {
 
 // await polls the status until ok returns true, and then prints means. It fails after two minutes.
 func (d *demo) await(ctx context.Context, means string, ok func(upgrade.Status) bool) error {
-	limit, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("not within two minutes"))
-	defer cancel()
-
-	var lastFeed []byte
-	for {
-		// The server may be restarting, so an error only means to try again.
-		if status, err := d.fetchStatus(limit); err == nil {
-			lastFeed, _ = json.Marshal(status.Feed)
-			if ok(status) {
-				fmt.Fprintln(d.Out)
-				d.Say("✓", "%s", means)
-				return nil
-			}
+	err := show.Await(ctx, 2*time.Minute, 100*time.Millisecond, func() error {
+		status, err := d.fetchStatus(ctx) // fails while the server restarts
+		if err != nil || ok(status) {
+			return err
 		}
-
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-limit.Done():
-			return fmt.Errorf("%s: %w; the feed: %s; the log:\n%s",
-				means, context.Cause(limit), lastFeed, d.server.LastLog())
-		}
+		feed, _ := json.Marshal(status.Feed)
+		return fmt.Errorf("the feed: %s", feed)
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w; the log:\n%s", means, err, d.server.LastLog())
 	}
+
+	fmt.Fprintln(d.Out)
+	d.Say("✓", "%s", means)
+	return nil
 }
 
 // fetchStatus asks the server for its status. It rereads the address, since the port may change after a crash.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -33,26 +32,14 @@ func askProfile(ctx context.Context, c *show.Caller) (trackingParams, error) {
 	return p.Params, err
 }
 
-// A load sends requests to a server continuously, and counts the results.
-type load struct {
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-
-	mu           sync.Mutex
-	sent, failed int64
-	first        string    // the first error
-	last         time.Time // time of the last success
-	gap          time.Duration
-}
-
-// startLoad starts four clients that read and write, on new and on reused connections.
-func (d *demo) startLoad(ctx context.Context) (*load, error) {
+// underLoad runs step while four clients read and write, on new and on reused connections. It records their results.
+func (d *demo) underLoad(ctx context.Context, step show.Step) error {
 	caller, err := show.NewCaller(filepath.Join(d.Dir, "data"))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	l := &load{cancel: cancel, last: time.Now()}
+	load := show.NewLoad(ctx)
+	defer load.Stop()
 
 	clients := []struct {
 		method, key, body string
@@ -67,44 +54,22 @@ func (d *demo) startLoad(ctx context.Context) (*load, error) {
 		// The key has to exist before it is read.
 		path := "/api/v3/kv/" + c.key
 		if err := caller.Call(ctx, show.Client(true, nil), http.MethodPost, path, "value", nil); err != nil {
-			cancel()
-			return nil, err
+			return err
 		}
 
 		client := show.Client(c.newConnections, nil)
-		l.done.Go(func() {
-			defer client.CloseIdleConnections()
-			for ctx.Err() == nil {
-				err := caller.Call(ctx, client, c.method, path, c.body, nil)
-				if ctx.Err() != nil {
-					return // cancelled by the demo, so not the server's fault
-				}
-				l.note(err)
-				time.Sleep(2 * time.Millisecond) // a steady load, not a flood
-			}
-		})
+		defer client.CloseIdleConnections()
+		load.Add(2*time.Millisecond, func() error { return caller.Call(ctx, client, c.method, path, c.body, nil) })
 	}
-	return l, nil
-}
 
-func (l *load) note(err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.sent++
-	if err != nil {
-		l.failed++
-		if l.first == "" {
-			l.first = err.Error()
-		}
-		return
+	err = step(ctx)
+
+	seen := load.Stop()
+	d.sum.Requests = seen.Sent
+	d.sum.Failed = len(seen.Failures)
+	d.sum.LongestGapMS = seen.LongestGap.Milliseconds()
+	if d.sum.Failed > 0 {
+		d.sum.FirstFailure = seen.Failures[0].Error()
 	}
-	now := time.Now()
-	l.gap = max(l.gap, now.Sub(l.last))
-	l.last = now
-}
-
-func (l *load) stop() (sent, failed, gapMS int64, first string) {
-	l.cancel()
-	l.done.Wait()
-	return l.sent, l.failed, max(l.gap, time.Since(l.last)).Milliseconds(), l.first
+	return err
 }

@@ -2,12 +2,9 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/examples/internal/show"
@@ -29,7 +26,7 @@ func (d *demo) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	want, err := show.FileDigest(filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "kvd"))
+	want, err := show.FileDigest(d.Released("kvd"))
 	if err != nil {
 		return err
 	}
@@ -48,7 +45,7 @@ func (d *demo) verify(ctx context.Context) error {
 
 	expect := func(ok bool, format string, args ...any) {
 		if !ok {
-			d.sum.Problems = append(d.sum.Problems, fmt.Sprintf(format, args...))
+			d.sum.Problem(format, args...)
 		}
 	}
 	expect(d.sum.VersionBefore == demoOld, "it was version %s before, not %s", d.sum.VersionBefore, demoOld)
@@ -62,23 +59,12 @@ func (d *demo) verify(ctx context.Context) error {
 	return nil
 }
 
-// report prints the summary, and returns an error that lists the problems, if any.
-func (d *demo) report(stdout io.Writer) error {
-	if d.json {
-		if err := show.PrintJSON(stdout, d.sum); err != nil {
-			return err
-		}
-	} else if d.sum.VersionAfter != "" && !d.feed {
-		d.printSummary()
-	}
-	if !d.sum.OK {
-		return errors.New("not as promised: " + strings.Join(d.sum.Problems, "; "))
-	}
-	return nil
-}
-
 func (d *demo) printSummary() {
 	s := d.sum
+	if s.VersionAfter == "" {
+		return // the demo has failed before the upgrade ended
+	}
+
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(d.Out, "  %-24s%s\n", name, fmt.Sprintf(format, args...))
 	}

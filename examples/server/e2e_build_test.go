@@ -2,80 +2,41 @@ package main
 
 import (
 	"bytes"
-	"flag"
-	"fmt"
+	"cmp"
+	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"sync"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
-	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 )
 
-// builds caches the binaries that the tests run.
-var builds struct {
-	mu   sync.Mutex
-	dir  string
-	made map[string]func() error
+var (
+	variables = []string{"main.spoilt", "main.format"}
 
-	key      archive.PrivateKey // trusted by every server, unless its test says otherwise
-	archives map[archiveID]func() ([]byte, error)
+	// builds also has the key that every server trusts, unless its test says otherwise.
+	builds      = &servertest.Builds{Product: "kvd", Package: ".", Variables: variables}
+	withoutCgo  = &servertest.Builds{Product: "kvd", Package: ".", Variables: variables, Env: []string{"CGO_ENABLED=0"}}
+	kvctlBuilds = &servertest.Builds{Product: "kvctl", Package: "./kvctl"}
 
-	kvd, kvctl, plain func() (*linktest.Binary, error) // plain is kvd without cgo
-}
+	// archives caches the archives without edits. It maps an archiveID to a func() ([]byte, error).
+	archives sync.Map
+)
 
-func TestMain(m *testing.M) {
-	proctest.Guard()
-	flag.Parse()
-	proctest.Overlap(6)
-	dir, err := os.MkdirTemp("", "kvd-test-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	builds.key, err = archive.GenerateKey()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	builds.dir, builds.made, builds.archives = dir, map[string]func() error{}, map[archiveID]func() ([]byte, error){}
-	link := func(pkg string, env []string, variables ...string) func() (*linktest.Binary, error) {
-		return sync.OnceValues(func() (*linktest.Binary, error) { return linktest.Link(pkg, env, variables...) })
-	}
-	builds.kvd = link(".", nil, "main.version", "main.spoilt", "main.format")
-	builds.plain = link(".", []string{"CGO_ENABLED=0"}, "main.version", "main.spoilt", "main.format")
-	builds.kvctl = link("./kvctl", nil, "main.version")
-	code := m.Run()
-	os.RemoveAll(dir)
-	os.Exit(code)
-}
-
-// freeAddress returns an unused address that a server can bind repeatedly. Its clients connect from other addresses.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	l := proctest.Listen(t)
-	defer freeport.Release(l)
-	return l.Addr().String()
-}
+func TestMain(m *testing.M) { servertest.Main(m, 6, builds, withoutCgo, kvctlBuilds) }
 
 // A build holds the values that are linked into a kvd.
 type build struct {
 	version string
 	fault   faults.Kind
 	format  string // data format; 1 if ""
-}
-
-// name returns the build's directory name, which for a plain build is the version.
-func (b build) name() string {
-	return strings.TrimRight(fmt.Sprintf("%s,%s,%s", b.version, b.fault, b.format), ",")
 }
 
 // built returns a directory with fault-free builds of kvd and kvctl.
@@ -87,39 +48,18 @@ func built(t testing.TB, version string) string {
 // builtAs returns a directory with kvd and kvctl.
 func builtAs(t testing.TB, b build) string {
 	t.Helper()
-	dir := filepath.Join(builds.dir, b.name())
-	builds.mu.Lock()
-	once, ok := builds.made[b.name()]
-	if !ok {
-		once = sync.OnceValue(func() error { return b.make(dir) })
-		builds.made[b.name()] = once
+	source := builds
+	if b.fault == faults.NoCapabilities {
+		source = withoutCgo
 	}
-	builds.mu.Unlock()
-	if err := once(); err != nil {
+	kvd := source.Binary(t, b.version, "main.spoilt="+string(b.fault), "main.format="+cmp.Or(b.format, "1"))
+	dir := filepath.Dir(kvd)
+
+	err := os.Link(kvctlBuilds.Binary(t, b.version), filepath.Join(dir, "kvctl"))
+	if err != nil && !errors.Is(err, fs.ErrExist) {
 		t.Fatal(err)
 	}
 	return dir
-}
-
-func (b build) make(dir string) error {
-	kvd := builds.kvd
-	if b.fault == faults.NoCapabilities {
-		kvd = builds.plain
-	}
-	if b.format == "" {
-		b.format = "1"
-	}
-	for name, binary := range map[string]func() (*linktest.Binary, error){"kvd": kvd, "kvctl": builds.kvctl} {
-		p, err := binary()
-		if err != nil {
-			return err
-		}
-		values := map[string]string{"main.version": b.version, "main.spoilt": string(b.fault), "main.format": b.format}
-		if err := p.Write(filepath.Join(dir, name), values); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // newKey makes a key that may sign releases.
@@ -157,7 +97,7 @@ func packedAs(t testing.TB, b build, counter uint64, key archive.PrivateKey, edi
 	for _, name := range []string{"kvd", "kvctl"} {
 		c.Files = append(c.Files, archive.PackFile{Name: inArchive(name), Path: filepath.Join(dir, name)})
 	}
-	get := sync.OnceValues(func() ([]byte, error) { return pack(c, key, 32<<20) })
+	get := sync.OnceValues(func() ([]byte, error) { return pack(c, key) })
 	if edit != nil {
 		edit(&c)
 	} else {
@@ -165,12 +105,8 @@ func packedAs(t testing.TB, b build, counter uint64, key archive.PrivateKey, edi
 		if !key.IsZero() {
 			id.key = key.Public().Text()
 		}
-		builds.mu.Lock()
-		if builds.archives[id] == nil {
-			builds.archives[id] = get
-		}
-		get = builds.archives[id]
-		builds.mu.Unlock()
+		cached, _ := archives.LoadOrStore(id, get)
+		get = cached.(func() ([]byte, error))
 	}
 	data, err := get()
 	if err != nil {
@@ -179,15 +115,12 @@ func packedAs(t testing.TB, b build, counter uint64, key archive.PrivateKey, edi
 	return data
 }
 
-// pack makes an archive of about this size at most, and signs it unless the key is zero.
-func pack(c archive.PackConfig, key archive.PrivateKey, size int) ([]byte, error) {
-	plain := bytes.NewBuffer(make([]byte, 0, size))
-	if _, err := archive.Pack(plain, c); err != nil || key.IsZero() {
-		return plain.Bytes(), err
+// pack makes an archive, and signs it unless the key is zero.
+func pack(c archive.PackConfig, key archive.PrivateKey) ([]byte, error) {
+	if key.IsZero() {
+		return servertest.Pack(c)
 	}
-	signed := bytes.NewBuffer(make([]byte, 0, plain.Len()+4096))
-	err := archive.Sign(signed, bytes.NewReader(plain.Bytes()), int64(plain.Len()), key, "")
-	return signed.Bytes(), err
+	return servertest.Pack(c, key)
 }
 
 // mock returns a small archive whose binaries pass the platform check of an upload, but cannot be started.
@@ -202,7 +135,7 @@ func mock(t testing.TB, version string, counter uint64, key archive.PrivateKey, 
 	if edit != nil {
 		edit(&c)
 	}
-	data, err := pack(c, key, 1<<18)
+	data, err := pack(c, key)
 	if err != nil {
 		t.Fatal(err)
 	}

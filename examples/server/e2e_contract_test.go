@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -81,7 +82,7 @@ func TestContract(t *testing.T) {
 			var config kvdConfig
 			transport := &http.Transport{ForceAttemptHTTP2: c.proto == 2}
 			if c.tls {
-				addr := freeAddress(t)
+				addr := servertest.FreeAddr(t)
 				cert, key, pool := certificate(t, addr)
 				config.args = []string{"--listen", addr, "--tls-cert", cert, "--tls-key", key}
 				transport.TLSClientConfig = &tls.Config{RootCAs: pool}

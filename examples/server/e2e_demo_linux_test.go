@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -15,33 +14,14 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// startDemo starts the demo. If prebuilt is set, a fake go command supplies prebuilt binaries.
-func startDemo(t testing.TB, prebuilt bool, args ...string) *showtest.Demo {
+// startDemo starts the demo. If cached is set, it may reuse the binaries of another demo.
+func startDemo(t testing.TB, cached bool, args ...string) *showtest.Demo {
 	t.Helper()
-	path := os.Getenv("PATH")
-	if prebuilt {
-		built(t, demoOld)
-		built(t, demoNew)
-		bin := t.TempDir()
-		script := `#!/bin/sh
-for arg; do
-	case $last in
-	-o) out=$arg ;;
-	-ldflags) version=${arg##*main.version=} ;;
-	esac
-	last=$arg
-done
-mkdir -p "${out%/*}" && cp '` + builds.dir + `'/"$version/${out##*/}" "$out"
-`
-		syscall.ForkLock.RLock()
-		err := os.WriteFile(filepath.Join(bin, "go"), []byte(script), 0o755)
-		syscall.ForkLock.RUnlock()
-		if err != nil {
-			t.Fatal(err)
-		}
-		path = bin + string(filepath.ListSeparator) + path
+	var env []string
+	if cached {
+		env = []string{showtest.CachingPath(t, builds)}
 	}
-	return showtest.Start(t, filepath.Join(built(t, demoOld), "kvd"), []string{"PATH=" + path}, append([]string{"demo"}, args...)...)
+	return showtest.Start(t, filepath.Join(built(t, demoOld), "kvd"), env, append([]string{"demo"}, args...)...)
 }
 
 func TestDemo(t *testing.T) {
@@ -67,9 +47,9 @@ func TestDemo(t *testing.T) {
 func TestDemoInterrupted(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	type moment struct {
-		name     string
-		when     string // interrupt after this output; at once if ""
-		prebuilt bool
+		name   string
+		when   string // interrupt after this output; at once if ""
+		cached bool
 	}
 	for _, c := range []moment{
 		{"while it builds", "", false},
@@ -82,11 +62,11 @@ func TestDemoInterrupted(t *testing.T) {
 		{"while it is on trial", "is on trial", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if testing.Short() && !c.prebuilt {
+			if testing.Short() {
 				t.Skip("builds programs")
 			}
 			t.Parallel()
-			d := startDemo(t, c.prebuilt)
+			d := startDemo(t, c.cached)
 			if c.when != "" {
 				d.Out.Await(c.when)
 			} else {

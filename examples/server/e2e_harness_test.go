@@ -18,14 +18,15 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/examples/internal/showtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-const patience = showtest.Patience
+const patience = servertest.DefaultTimeout
 
-// A kvd is a server as a process of its own.
+// A kvd is a server as a process of its own. Unlike a servertest.Server, it logs to a pipe, as under most supervisors,
+// and it also runs on other systems than Linux.
 type kvd struct {
 	t      testing.TB
 	dir    string // directory of its files
@@ -50,7 +51,7 @@ type kvd struct {
 // directory.
 type kvdConfig struct {
 	version string             // installed first; 1.0.0 if ""
-	key     archive.PrivateKey // builds.key if zero
+	key     archive.PrivateKey // that of builds if zero
 	args    []string           // for serve, besides the usual ones
 	env     []string           // added to the test's environment
 	http    *http.Client       // a plain one if nil
@@ -66,7 +67,7 @@ func startKVD(t testing.TB, c kvdConfig) *kvd {
 		c.version = "1.0.0"
 	}
 	if c.key.IsZero() {
-		c.key = builds.key
+		c.key = builds.Key(t)
 	}
 	if c.http == nil {
 		c.http = &http.Client{Transport: &http.Transport{}}
@@ -84,7 +85,7 @@ func startKVD(t testing.TB, c kvdConfig) *kvd {
 	if err := os.WriteFile(pub, []byte(c.key.Public().Text()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	k.cmd = exec.Command(k.binary, append([]string{"serve", "--data", k.data, "--listen", freeAddress(t),
+	k.cmd = exec.Command(k.binary, append([]string{"serve", "--data", k.data, "--listen", servertest.FreeAddr(t),
 		"--upgrade-key", pub, "--min-healthy", "200ms", "--log-level", "debug"}, c.args...)...)
 	k.cmd.Dir = dir
 	k.cmd.Env = append(os.Environ(), c.env...)
@@ -97,19 +98,7 @@ func startKVD(t testing.TB, c kvdConfig) *kvd {
 
 func copyFile(t testing.TB, from, to string) {
 	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	b, err := os.ReadFile(from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	// A child forked meanwhile would hold the file open for writing, and exec would fail with "text file busy".
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	if err := os.WriteFile(to, b, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	servertest.CopyFile(t, to, from)
 }
 
 // start runs k.cmd and waits until it serves. The log is a pipe that each new binary inherits, and that closes when the
@@ -262,11 +251,7 @@ func (k *kvd) await(from int, text string) string {
 // until polls for a condition that produces no event.
 func (k *kvd) until(what string, so func() bool) {
 	k.t.Helper()
-	for limit := time.Now().Add(patience); !so(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(limit) {
-			k.t.Fatalf("not so: %s", what)
-		}
-	}
+	servertest.Await(k.t, patience, what, so)
 }
 
 // login returns the credentials that the server created at its first start.

@@ -17,7 +17,7 @@ func TestEarlierFeed(t *testing.T) {
 	t.Parallel()
 	e := &earlier{
 		deployment: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
-		old: committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0"),
+		old: releasedBinary(t, committest.Oldest, "1.0.0"),
 		now: filepath.Join(built(t, "1.1.0"), "kvd"),
 	}
 	must := func(err error) {

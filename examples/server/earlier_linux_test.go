@@ -14,6 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -31,8 +32,9 @@ func TestEarlier(t *testing.T) {
 	for method, why := range map[string]string{"exec": `exit status 3`, "hand-over": `exited with status 3`} {
 		matrix.Run(method, func(t *testing.T) {
 			t.Parallel()
-			old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
-			kvctl := committest.Build(t, builds.dir, committest.Oldest, "examples/server/kvctl", "main.version=1.0.0")
+			old := releasedBinary(t, committest.Oldest, "1.0.0")
+			kvctl := committest.Build(t, builds.Dir(t), committest.Oldest, "examples/server/kvctl",
+				"main.version=1.0.0")
 			e := &earlier{
 				deployment: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
 				old: old, now: filepath.Join(built(t, "1.1.0"), "kvd"),
@@ -40,7 +42,8 @@ func TestEarlier(t *testing.T) {
 			copyFile(t, old, e.binary)
 			copyFile(t, kvctl, e.beside("kvctl"))
 			e.env = unsupervised(e.marked())
-			e.args = []string{"--restart", method, "--listen", freeAddress(t), "--min-healthy", "1s", "--confirm-timeout", "5m"}
+			e.args = []string{"--restart", method, "--listen", servertest.FreeAddr(t),
+				"--min-healthy", "1s", "--confirm-timeout", "5m"}
 			e.serve()
 			e.write("at first")
 
@@ -74,7 +77,7 @@ func TestEarlier(t *testing.T) {
 func TestEarlierManualRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
+	old := releasedBinary(t, committest.Oldest, "1.0.0")
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	copyFile(t, old, h.binary)
 	h.env = unsupervised(h.marked())
@@ -163,4 +166,10 @@ func (e *earlier) runCommand(binary string, args ...string) []byte {
 		e.t.Fatalf("%q: %v\n%s%s", cmd.Args, err, out, output.String())
 	}
 	return out
+}
+
+// releasedBinary returns the path of a kvd that is built from a released commit. values are further linker flags.
+func releasedBinary(t testing.TB, commit, version string, values ...string) string {
+	t.Helper()
+	return committest.Build(t, builds.Dir(t), commit, "examples/server", append(values, "main.version="+version)...)
 }

@@ -16,7 +16,7 @@ import (
 func TestEarlierWatchdog(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	old := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
+	old := releasedBinary(t, committest.Oldest, "1.0.0")
 	for name, signal := range map[string]syscall.Signal{"dies": syscall.SIGKILL, "is stopped": syscall.SIGTERM} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,5 +1,5 @@
 // Command server is kvd, a small HTTP key-value store that can replace its own binary while it serves. upgrade.go
-// connects it to the library, and the subcommand "demo" shows a complete upgrade.
+// connects it to the library. The files demo*.go add the subcommand "demo", which shows a complete upgrade.
 package main
 
 import (
@@ -40,7 +40,6 @@ func main() {
 	root.SetFlagErrorFunc(upgradecmd.FlagError)
 	root.AddCommand(
 		serveCommand(),
-		demoCommand(),
 		upgradeCommand(),
 		web.TokenCommand(dataDir(), "KVD_DATA"),
 		versionCommand(),

@@ -115,7 +115,7 @@ func (m manager) runs(t *testing.T, args string) *supervised {
 			t.Logf("log of the server:\n%s", log)
 		}
 	})
-	key := builds.key
+	key := builds.Key(t)
 	for _, name := range []string{"kvd", "kvctl"} {
 		copyFile(t, filepath.Join(built(t, "1.0.0"), name), filepath.Join(opt, name))
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -25,7 +26,7 @@ func accepted(t *testing.T, commit string, start func(*deployment)) *deployment 
 	}
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	if commit != "" {
-		copyFile(t, committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0"), h.binary)
+		copyFile(t, releasedBinary(t, commit, "1.0.0"), h.binary)
 	}
 	h.env = unsupervised(h.marked())
 	start(h)
@@ -76,7 +77,8 @@ func TestPutBackAcceptedHangs(t *testing.T) {
 func putBackHung(t *testing.T, h *deployment, starter string) {
 	words := []string{"put-back", "--yes", "--program", h.binary}
 	wantContains(t, h.operate(upgradecmd.CodeRefused, words...), "(ServerAnswers)", "upgrade rollback")
-	wantContains(t, h.operate(upgradecmd.CodeRefused, append(words, "--endpoint", "http://"+freeAddress(t))...), "(ServerNotAsked)")
+	elsewhere := append(words, "--endpoint", "http://"+servertest.FreeAddr(t))
+	wantContains(t, h.operate(upgradecmd.CodeRefused, elsewhere...), "(ServerNotAsked)")
 	log := h.logged()
 	h.cmd.Process.Signal(syscall.SIGSTOP)
 	wantContains(t, h.operate(0, words...), starter+" has started it", "1.1.0 is kept as")

@@ -55,7 +55,7 @@ func (c putBackCase) run(t *testing.T) {
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	if c.before != "" {
-		copyFile(t, committest.Build(t, builds.dir, c.before, "examples/server", "main.version=1.0.0"), h.binary)
+		copyFile(t, releasedBinary(t, c.before, "1.0.0"), h.binary)
 	}
 	h.env, h.args = unsupervised(h.marked()), append([]string{"--confirm-timeout", "5m"}, c.args...)
 	if c.supervised {
@@ -66,8 +66,7 @@ func (c putBackCase) run(t *testing.T) {
 	}
 	edit := func(p *archive.PackConfig) {
 		if c.next != "" {
-			p.Files[0].Path = committest.Build(t, builds.dir, c.next, "examples/server",
-				"main.version=1.1.0", "main.spoilt="+string(faults.Hangs))
+			p.Files[0].Path = releasedBinary(t, c.next, "1.1.0", "main.spoilt="+string(faults.Hangs))
 		}
 	}
 	h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", fault: faults.Hangs}, 2, h.key, edit)).ok(t, http.StatusCreated)

@@ -20,7 +20,7 @@ func TestFaults(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "strace")
-	release := packed(t, "1.1.0", 2, builds.key, nil)
+	release := packed(t, "1.1.0", 2, builds.Key(t), nil)
 	sum := archive.DigestOf(release).Hex()
 	const renames = "?rename,renameat,?renameat2"
 	type fault struct {

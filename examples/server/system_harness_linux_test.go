@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/capabilities"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -38,9 +39,9 @@ type deployment struct {
 // install installs version 1.0.0 in dir/installed and creates a data directory, both owned by uid and gid.
 func install(t testing.TB, dir string, uid, gid int) *deployment {
 	t.Helper()
-	h := &deployment{uid: uid, gid: gid, addr: freeAddress(t), kvd: &kvd{
+	h := &deployment{uid: uid, gid: gid, addr: servertest.FreeAddr(t), kvd: &kvd{
 		t: t, dir: dir, binary: filepath.Join(dir, "installed", "kvd"), data: filepath.Join(dir, "data"),
-		key: builds.key, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
+		key: builds.Key(t), http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
 		more: make(chan struct{}),
 	}}
 	for _, name := range []string{"kvd", "kvctl"} {

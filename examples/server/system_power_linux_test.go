@@ -114,7 +114,7 @@ func TestPowerCuts(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "mkfs.ext4", "mount", "setcap", "sync")
 	random := rand.New(rand.NewPCG(tiertest.Seed(t), 0))
-	release := packed(t, "1.1.0", 2, builds.key, nil)
+	release := packed(t, "1.1.0", 2, builds.Key(t), nil)
 	moments := []string{"run.staged: ", "run.started: ", "member.claimed: ", "member.prepared: ", "member.restarting: ",
 		"member.rejoining: ", "member.done: ", "run.finished: "}
 	ends := map[string]int{}

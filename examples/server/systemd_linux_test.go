@@ -48,7 +48,7 @@ func startUnitOf(t *testing.T, binary, unit, args string) *installedUnit {
 	}
 	opt, etc, state := t.TempDir(), t.TempDir(), t.TempDir()
 	m := systemdtest.Boot(t, map[string]string{"/opt/kvd": opt, "/etc/kvd": etc, "/var/lib/kvd": state})
-	key := builds.key
+	key := builds.Key(t)
 	copyFile(t, binary, filepath.Join(opt, "kvd"))
 	copyFile(t, filepath.Join(built(t, "1.0.0"), "kvctl"), filepath.Join(opt, "kvctl"))
 	for name, text := range map[string]string{"release.pub": key.Public().Text(), unit: unitOfThePage(t, unit, args)} {
@@ -177,9 +177,9 @@ func TestSystemdEarlier(t *testing.T) {
 	t.Parallel()
 	ways := []faults.Kind{faults.ExitsAtOnce, faults.Start}
 	old := func(version string, way faults.Kind) string {
-		return committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version="+version, "main.spoilt="+string(way))
+		return releasedBinary(t, committest.Oldest, version, "main.spoilt="+string(way))
 	}
-	first := committest.Build(t, builds.dir, committest.Oldest, "examples/server", "main.version=1.0.0")
+	first := releasedBinary(t, committest.Oldest, "1.0.0")
 	u := startUnitOf(t, first, "kvd-handover.service", "--min-healthy 200ms --confirm-timeout 1m")
 	for n, way := range ways {
 		u.expectRollback(build{version: "1.1.0", fault: way}, uint64(2+n), "1.0.0")

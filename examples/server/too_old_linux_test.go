@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -22,13 +23,14 @@ const installOldestFirst = "install a release built with 0.7.0 first"
 func startReleased(t *testing.T, commit string, args ...string) *earlier {
 	e := &earlier{
 		deployment: install(t, t.TempDir(), os.Getuid(), os.Getgid()),
-		old:        committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0"),
+		old:        releasedBinary(t, commit, "1.0.0"),
 		now:        filepath.Join(built(t, "1.2.0"), "kvd"),
 		written:    map[string]string{},
 	}
 	copyFile(t, e.old, e.binary)
 	e.env = unsupervised(e.marked())
-	e.args = append([]string{"--listen", freeAddress(t), "--min-healthy", "1s", "--confirm-timeout", "5m"}, args...)
+	e.args = []string{"--listen", servertest.FreeAddr(t), "--min-healthy", "1s", "--confirm-timeout", "5m"}
+	e.args = append(e.args, args...)
 	e.serve()
 	e.write("at first")
 	return e
@@ -37,7 +39,7 @@ func startReleased(t *testing.T, commit string, args ...string) *earlier {
 // stageReleased stages the server of a released commit as the given version.
 func (e *earlier) stageReleased(commit, version string, counter uint64) {
 	e.t.Helper()
-	binary := committest.Build(e.t, builds.dir, commit, "examples/server", "main.version="+version)
+	binary := releasedBinary(e.t, commit, version)
 	release := packedAs(e.t, build{version: version}, counter, e.key, func(c *archive.PackConfig) { c.Files[0].Path = binary })
 	e.upload("system/upgrade/stage", release).ok(e.t, http.StatusCreated)
 }

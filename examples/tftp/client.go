@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
 // patience is how long a client of the demo waits for a datagram.
@@ -59,43 +59,17 @@ func fetch(ctx context.Context, server *net.UDPAddr, name, mode string, pause ti
 	}
 }
 
-// A load is a group of clients that fetch the same file repeatedly.
-type load struct {
-	whole   atomic.Int64 // number of files received intact
-	ending  atomic.Bool
-	clients sync.WaitGroup
-	failed  chan error
-}
-
-// startLoad calls each fetcher in its own loop, until it fails or returns anything other than want.
-func startLoad(want []byte, fetchers ...func() ([]byte, error)) *load {
-	l := &load{failed: make(chan error, len(fetchers))}
+// startLoad calls each fetcher in its own loop. A fetch fails if it returns anything other than want.
+func startLoad(ctx context.Context, want []byte, fetchers ...func() ([]byte, error)) *show.Load {
+	load := show.NewLoad(ctx)
 	for _, fetch := range fetchers {
-		l.clients.Go(func() {
-			for !l.ending.Load() {
-				got, err := fetch()
-				if err == nil && !bytes.Equal(got, want) {
-					err = fmt.Errorf("%d bytes have arrived that are not the %d of the file", len(got), len(want))
-				}
-				if err != nil {
-					l.failed <- err
-					return
-				}
-				l.whole.Add(1)
+		load.Add(time.Millisecond, func() error {
+			got, err := fetch()
+			if err == nil && !bytes.Equal(got, want) {
+				err = fmt.Errorf("%d bytes have arrived that are not the %d of the file", len(got), len(want))
 			}
+			return err
 		})
 	}
-	return l
-}
-
-// stop waits for the transfers under way, and returns the first failure.
-func (l *load) stop() error {
-	l.ending.Store(true)
-	l.clients.Wait()
-	select {
-	case err := <-l.failed:
-		return err
-	default:
-		return nil
-	}
+	return load
 }

@@ -3,7 +3,7 @@
 //
 //	tftpd [-listen :69] [-root files] [-key release.pub]   serve
 //	tftpd upgrade ...                                      the operator's commands
-//	tftpd demo                                             an upgrade during transfers
+//	tftpd demo                                             an upgrade during transfers (demo.go and client.go)
 //
 // An ordinary user can serve port 69 after: setcap cap_net_bind_service=ep tftpd
 //
@@ -20,11 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/daemon"
 )
 
-// Set by the linker: go build -ldflags '-X main.version=1.1.0'
-var (
-	version = "1.0.0"
-	crashes string // if set, this release crashes at its start, for the demo and the tests
-)
+var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
 
 func main() {
 	self := daemon.New(daemon.Config{Product: "tftpd", Version: version})
@@ -37,17 +33,11 @@ func main() {
 	flag.Parse()
 	self.Keys = []string{*key}
 
-	var err error
-	switch {
-	case flag.NArg() == 0:
-		err = serve(self, *addr, *dir)
-	case flag.NArg() == 1 && flag.Arg(0) == "demo":
-		err = runDemo()
-	default:
-		log.Printf("%q is no command: there are demo and upgrade, which comes before any flag", flag.Args())
+	if flag.NArg() > 0 {
+		log.Printf("%q is no command: there is upgrade, which comes before any flag", flag.Args())
 		os.Exit(2)
 	}
-	if err != nil {
+	if err := serve(self, *addr, *dir); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -61,9 +51,6 @@ func serve(self *daemon.Server, addr, dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
-	}
-	if crashes != "" {
-		panic("this release crashes at its start")
 	}
 
 	srv := &server{requests: requests, root: root, report: self.Request}

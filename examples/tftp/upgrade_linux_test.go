@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
@@ -21,7 +22,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-var builds = &servertest.Builds{Product: "tftpd", Package: ".", Variables: []string{"main.crashes"}}
+var builds = &servertest.Builds{
+	Product:    "tftpd",
+	Package:    ".",
+	Variables:  []string{"main.crashes"},
+	AddedFiles: []string{"testdata/crash.go"},
+}
 
 func TestMain(m *testing.M) { servertest.Main(m, 2, builds) }
 
@@ -109,14 +115,15 @@ func TestPort69(t *testing.T) {
 		{"rollback --yes --watch", 0, "1.0.0"},
 		{"./1.2.0.zip", upgradecmd.CodeFailed, "1.0.0"},
 	} {
-		real, strict := startLoad(image, curl, curl), startLoad(image, slow, slow, slow)
+		real := startLoad(t.Context(), image, curl, curl)
+		strict := startLoad(t.Context(), image, slow, slow, slow)
 		s.Expect(s.Upgrade(strings.Fields(step.command)...))(step.code)
-		for name, clients := range map[string]*load{"curl": real, "the slow clients": strict} {
-			if err := clients.stop(); err != nil || clients.whole.Load() == 0 {
-				t.Fatalf("upgrade %s: %s, after %d files: %v", step.command, name, clients.whole.Load(), err)
+		for name, clients := range map[string]*show.Load{"curl": real, "the slow clients": strict} {
+			if seen := clients.Stop(); len(seen.Failures) > 0 || seen.Sent == 0 {
+				t.Errorf("%s: %s have fetched %d files: %v", step.command, name, seen.Sent, seen.Failures)
 			}
 		}
-		t.Logf("upgrade %s: %d files by curl, %d by slow clients", step.command, real.whole.Load(), strict.whole.Load())
+		t.Logf("upgrade %s: %d files by curl, %d by slow clients", step.command, real.Stop().Sent, strict.Stop().Sent)
 		s.serves(step.then)
 	}
 	if text := s.ServerLog(); !strings.Contains(text, "panic: this release crashes") {

@@ -111,7 +111,8 @@ func TestSilentWriteFailsTheRestart(t *testing.T) {
 			report := s.requestReport(http.MethodPost)
 			wantNoFailure := s.KeepRequesting("/page")
 
-			out := s.BeginRun(d.command)(upgradecmd.CodeFailed, "could not drain", "POST /report", "CloseAfter", "HandOver")
+			out := s.BeginRun(d.command)(upgradecmd.CodeFailed,
+				"could not drain", "POST /report", "CloseAfter", "HandOver")
 			if strings.Contains(out, "held up") || strings.Contains(out, "secret") {
 				t.Errorf("the output reports a pause, or has the query: %s", out)
 			}

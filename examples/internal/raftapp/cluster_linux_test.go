@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -34,22 +32,21 @@ type member struct {
 
 // newCluster starts oldVersion with switches, which "+" separates, and returns once the clients have built a baseline.
 func newCluster(t testing.TB, switches string, flags ...string) *cluster {
-	c, files := &cluster{TB: t, switches: strings.Split(switches, "+"), flags: flags}, buildOnce()
+	c := &cluster{TB: t, switches: strings.Split(switches, "+"), flags: flags}
 	if c.has(failOver) {
 		c.flags = append(c.flags, "-health-delay=1s") // without it, clients would not notice a restart
 	}
 	var urls []string
 	for _, id := range memberIDs {
-		m := &member{servertest.New(t), freeAddress(t)}
+		m := &member{servertest.New(t), servertest.FreeAddr(t)}
 		m.Label, m.Env, m.Timeout = string(id), []string{"RAFTAPP_SWITCHES=" + strings.Join(c.switches, " ")}, time.Minute
 		if c.has(packaged) {
 			m.Env = append(m.Env, "RAFTAPP_NO_UPGRADE=1")
 		}
 		m.Tool = m.Path("raftapp")
-		m.WriteFile(m.Tool, files.binary, 0o755)
-		m.WriteFile("release.pub", files.key, 0o644)
+		m.Install(builds, oldVersion)
 		c.members, urls = append(c.members, m), append(urls, "http://"+m.Addr)
-		c.flags = append(c.flags, fmt.Sprintf("-member=%s,%s,%s", id, freeAddress(t), m.internal))
+		c.flags = append(c.flags, fmt.Sprintf("-member=%s,%s,%s", id, servertest.FreeAddr(t), m.internal))
 	}
 	c.api = must(httpapi.NewClient(httpapi.ClientConfig{Servers: urls, Timeout: 3 * time.Second, Retries: -1}))
 	t.Cleanup(c.logTranscript)
@@ -65,14 +62,8 @@ func newCluster(t testing.TB, switches string, flags ...string) *cluster {
 	for _, m := range c.members {
 		m.WriteFile("armed", []byte(c.first.Label), 0o644)
 	}
-	c.first.WriteFile("release.zip", files.archive, 0o644)
+	c.first.CopyFile("release.zip", builds.Archive(t, newVersion))
 	return c
-}
-
-func freeAddress(t testing.TB) string {
-	l := proctest.Listen(t)
-	freeport.Release(l)
-	return l.Addr().String()
 }
 
 func (c *cluster) has(name string) bool { return slices.Contains(c.switches, name) }

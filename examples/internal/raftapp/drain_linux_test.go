@@ -59,7 +59,7 @@ func allDrainAtOnce(c *cluster) {
 // the other two give up waiting, and leave nothing behind.
 func packagedDrain(c *cluster) {
 	patched := c.first
-	patched.WriteFile("raftapp.new", buildOnce().newBinary, 0o755)
+	patched.CopyFile("raftapp.new", builds.Binary(c, newVersion))
 	patched.Must(os.Rename(patched.Path("raftapp.new"), patched.Tool))
 
 	drain := c.beginDrain(patched)

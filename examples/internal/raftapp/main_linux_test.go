@@ -2,36 +2,18 @@ package main
 
 import (
 	"maps"
-	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"sync"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-func TestMain(m *testing.M) {
-	proctest.Guard()
-	os.Exit(m.Run())
-}
+var builds = &servertest.Builds{Product: "raftapp", Package: "."}
 
-// A build holds the files that all cases share: the binaries of oldVersion and newVersion, the archive of newVersion,
-// and its key.
-type build struct{ binary, newBinary, archive, key []byte }
-
-var buildOnce = sync.OnceValue(func() build {
-	dir := must(os.MkdirTemp("", "raftapp-"))
-	defer os.RemoveAll(dir)
-	binary := must(must(linktest.Link(".", nil, "main.version")).Releases(dir, "raftapp",
-		map[string]string{"main.version": oldVersion}, map[string]string{"main.version": newVersion}))
-	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(dir, name))) }
-	newBinary := read(filepath.Join(newVersion, "bin", runtime.GOOS, runtime.GOARCH, "raftapp"))
-	return build{must(os.ReadFile(binary)), newBinary, read(newVersion + ".zip"), read("release.pub")}
-})
+func TestMain(m *testing.M) { servertest.Main(m, runtime.GOMAXPROCS(0), builds) }
 
 // slots limits the clusters that run at once. They mostly wait, so the limit is independent of the number of cores.
 var slots = make(chan struct{}, 6)

@@ -17,7 +17,8 @@ import (
 
 // startDeadlocking starts a server that obstructs its own rollback. It follows no recipe.
 func startDeadlocking(t *testing.T, habit string) *app {
-	return start(t, "", "HABITS="+habit, "EXITS_SILENTLY="+crashes, "DRAIN_BOUND=2s", "QUIET=100ms", "KEEPS_CONNECTIONS=1")
+	return start(t, "", "HABITS="+habit, "EXITS_SILENTLY="+crashes,
+		"DRAIN_BOUND=2s", "QUIET=100ms", "KEEPS_CONNECTIONS=1")
 }
 
 func TestRollbackOfDeadlock(t *testing.T) {

@@ -85,7 +85,8 @@ func TestPutBackWaitsForAnAnswer(t *testing.T) {
 			s.onTrial()
 			s.PauseAt(previous + " boots")
 			s.Env = append(s.Env, "APP_DIR="+dir)
-			if out := s.Run(command, upgradecmd.CodeNeedsHands, "does not answer"); strings.Contains(out, "has started it") {
+			out := s.Run(command, upgradecmd.CodeNeedsHands, "does not answer")
+			if strings.Contains(out, "has started it") {
 				t.Error(out)
 			}
 		})

@@ -98,8 +98,8 @@ func (s *Scene) Check(ctx context.Context, archive string) error {
 	return err
 }
 
-// PrintJSON writes v to w as indented JSON.
-func PrintJSON(w io.Writer, v any) error {
+// printJSON writes v to w as indented JSON.
+func printJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	return enc.Encode(v)

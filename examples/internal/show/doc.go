@@ -1,3 +1,3 @@
-// Package show has the helpers that the demos share. They build binaries, run commands and servers as separate
-// processes, send requests, and stop everything on Ctrl-C.
+// Package show is the driver of the demos. An example supplies only its [Story]. The driver provides the command, the
+// directory, the builds, the processes, the load and the report, and stops everything on Ctrl-C.
 package show

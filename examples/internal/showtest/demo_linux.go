@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 )
 
 // A Demo is a running demo command. It has its own process group, as it would in a terminal.
@@ -144,10 +145,5 @@ func (d *Demo) Shell(script string) string {
 // Ended waits until all processes of the demo have exited.
 func (d *Demo) Ended() {
 	d.t.Helper()
-	for limit := time.Now().Add(Patience); len(d.Alive()) > 0; {
-		if time.Now().After(limit) {
-			d.t.Fatalf("%v do not end", d.Alive())
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	servertest.Await(d.t, Patience, "all processes of the demo have exited", func() bool { return len(d.Alive()) == 0 })
 }

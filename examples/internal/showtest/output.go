@@ -6,10 +6,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 )
 
 // Patience is the time limit of each wait in a test. Even on a busy machine, only a hang reaches it.
-const Patience = 4 * time.Minute
+const Patience = servertest.DefaultTimeout
 
 // An Output collects the output of a command, and can be read while the command runs.
 type Output struct {

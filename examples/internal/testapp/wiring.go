@@ -148,7 +148,8 @@ func (a *app) listenAsDaemon() {
 
 	a.serve = self.Run
 	if on("RAW_TCP") {
-		self.Add(func() error { return acceptSessions(listener) }, func(context.Context) error { return listener.Close() })
+		stop := func(context.Context) error { return listener.Close() }
+		self.Add(func() error { return acceptSessions(listener) }, stop)
 		return
 	}
 

@@ -80,26 +80,44 @@ func (b *Builds) Key(t testing.TB) archive.PrivateKey {
 // KeyFile returns the path of a file with the public key.
 func (b *Builds) KeyFile(t testing.TB) string {
 	t.Helper()
-	return b.create(t, "release.pub", func(path string) error {
-		return os.WriteFile(path, []byte(b.key.Public().Text()), 0o644)
+	return b.File(t, "release.pub", []byte(b.Key(t).Public().Text()), 0o644)
+}
+
+// File returns the path of the file name below Dir. The first call creates it.
+func (b *Builds) File(t testing.TB, name string, content []byte, mode os.FileMode) string {
+	t.Helper()
+	return b.create(t, name, func(path string) error {
+		WriteFile(t, path, content, mode)
+		return nil
 	})
 }
 
 // Binary returns the path of a version's binary. values set Variables, as in "main.fault=exits". The others are "".
 func (b *Builds) Binary(t testing.TB, version string, values ...string) string {
 	t.Helper()
+	name := filepath.Join(buildName(version, values), b.Product)
+	return b.create(t, name, func(path string) error { return b.write(path, version, values) })
+}
+
+// Write writes such a binary to path, and keeps no copy. It is for tests that go through many versions.
+func (b *Builds) Write(t testing.TB, path, version string, values ...string) {
+	t.Helper()
+	b.Dir(t)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	must(t, b.write(path, version, values))
+}
+
+func (b *Builds) write(path, version string, values []string) error {
 	variables := map[string]string{"main.version": version}
 	for _, assignment := range values {
 		name, value, _ := strings.Cut(assignment, "=")
 		variables[name] = value
 	}
-
-	return b.create(t, filepath.Join(buildName(version, values), b.Product), func(path string) error {
-		if err := b.link(); err != nil {
-			return err
-		}
-		return b.linked.Write(path, variables)
-	})
+	if err := b.link(); err != nil {
+		return err
+	}
+	return b.linked.Write(path, variables)
 }
 
 // Archive returns the path of the signed archive of that binary. Version 1.N.0 has the counter N+1.
