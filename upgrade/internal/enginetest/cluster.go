@@ -72,6 +72,10 @@ func (f *Cluster) Add(id string) {
 	m.peers, m.Edit = clusterWire{f}, f.edit
 	m.trap = &f.trap
 	m.booted = func(p *Proc) {
+		var err error
+		p.api, err = NewAPI(p.Orchestrator)
+		f.Must(err)
+
 		f.mu.Lock()
 		f.alive[id] = p
 		f.mu.Unlock()

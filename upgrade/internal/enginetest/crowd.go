@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
@@ -30,7 +28,6 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 const peerToken = "Bearer the members' own"
@@ -131,19 +128,20 @@ func (c *Crowd) serve(id string, h http.Handler) *httptest.Server {
 // Boot starts a new Orchestrator and its HTTP API on m, and returns m once it runs.
 func (c *Crowd) Boot(m *Member) *Member {
 	c.T.Helper()
-	started, err := BootAt(m.Path, upgrade.Identity{Product: "kvd", Version: "1.0.0"}, guard.Process{})
+	started, err := BootAt(m.Path, identity("1.0.0"), guard.Process{})
 	if err != nil {
 		c.T.Fatal(err)
 	}
 	m.boots++
 	GuardOf(started).BootID = fmt.Sprintf("%s/%d", m.id, m.boots)
-	conf := upgrade.Config{
-		Started: started, Archives: m.Blobs, Cluster: c.Sim.Member(cluster.MemberID(m.id)), Tracking: c.Record.Handle(),
-		PeerClient: &http.Client{Transport: m.Wire}, Keys: []archive.PublicKey{c.Key.Public()},
-		StageTimeout: hangLimit, Logger: hclog.NewNullLogger(),
-		Restart: restart.Method{Name: "test", Check: func(context.Context, string) error { return nil },
-			Restart: func(context.Context, string) error { return errors.New("nothing restarts here") }},
-	}
+	conf := Disk{Path: m.Path}.Config(started, func() error { return errors.New("nothing restarts here") })
+	conf.Archives = m.Blobs
+	conf.Cluster = c.Sim.Member(cluster.MemberID(m.id))
+	conf.Tracking = c.Record.Handle()
+	conf.PeerClient = &http.Client{Transport: m.Wire}
+	conf.Keys = []archive.PublicKey{c.Key.Public()}
+	conf.StageTimeout = hangLimit
+	conf.Drain = nil
 	if c.Edit != nil {
 		c.Edit(m.id, &conf)
 	}

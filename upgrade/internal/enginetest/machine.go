@@ -16,9 +16,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
 	"github.com/leaderlast/leaderlast/internal/runstate"
@@ -32,16 +29,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // A Machine is a simulated server: a directory with a binary, a record and an archive store, which outlive its
 // processes.
 type Machine struct {
+	Disk
 	T      *testing.T
-	Path   string // path of the binary
 	Record *trackingtest.Memory
-	Blobs  *archivetest.Memory
 
 	ID      string                // member ID
 	sim     *clustertest.Sim      // nil: a cluster of one
@@ -63,18 +58,19 @@ type Machine struct {
 // NewMachine returns a standalone machine with version 1.0.0 installed and no process running.
 func NewMachine(t *testing.T) *Machine {
 	t.Helper()
-	m := &Machine{T: t, ID: "m1", Path: filepath.Join(hosttest.FastDir(t), "kvd"), Record: trackingtest.NewMemory(),
-		Blobs: &archivetest.Memory{}}
-	if err := os.WriteFile(m.Path, []byte(Script("1.0.0")), 0o755); err != nil {
+	disk, err := NewDisk(hosttest.FastDir(t))
+	if err != nil {
 		t.Fatal(err)
 	}
-	return m
+	return &Machine{Disk: disk, T: t, ID: "m1", Record: trackingtest.NewMemory()}
 }
+
+const ballastSize = 4 << 20
 
 // Ballast returns a prefix that makes a Script as large as a real binary. It begins with the markers that binaries are
 // scanned for.
 var Ballast = sync.OnceValue(func() string {
-	return "#!/bin/sh\n# LEADERLAST_PROBE json:\"args_sum\n#" + strings.Repeat(" ", 4<<20) + "\n"
+	return "#!/bin/sh\n# LEADERLAST_PROBE json:\"args_sum\n#" + strings.Repeat(" ", ballastSize) + "\n"
 })
 
 // Installed returns the version of the binary on disk.
@@ -84,13 +80,11 @@ func (m *Machine) Installed() string {
 	if err != nil {
 		m.T.Fatalf("there is no program at the path: %v", err)
 	}
-	script := strings.TrimPrefix(string(b), Ballast())
-	_, rest, _ := strings.Cut(script, `"version":"`)
-	if version, _, _ := strings.Cut(rest, `"`); script == Script(version) {
-		return version
+	version := versionOf(b)
+	if version == "" {
+		m.T.Fatalf("the program at the path is none of ours:\n%s", b)
 	}
-	m.T.Fatalf("the program at the path is none of ours:\n%s", b)
-	return ""
+	return version
 }
 
 // Leftovers returns the files next to the binary that should not remain after a turn.
@@ -126,8 +120,7 @@ func (m *Machine) Boot() *Proc {
 	m.Boots++
 	p := &Proc{Ended: make(chan struct{})}
 	p.Ctx, p.Kill = context.WithCancelCause(m.T.Context())
-	id := upgrade.Identity{Product: "kvd", Version: m.Installed()}
-	own := guard.NewStarted(guard.Identity(id))
+	own := guard.NewStarted(guard.Identity(identity(m.Installed())))
 	var replaced atomic.Bool // the process has started another binary in its place
 	own.BootID, own.Process.Start = fmt.Sprintf("%s-boot%d", m.ID, m.Boots), func(string) error {
 		replaced.Store(true)
@@ -170,23 +163,18 @@ func (m *Machine) Boot() *Proc {
 	if m.trap != nil {
 		record = trapped{record, m.trap}
 	}
-	c := upgrade.Config{
-		Started: started, Archives: m.Blobs, Cluster: m.membership(), Tracking: watched{record, m.T, m.Seen},
-		AllowUnsigned: true, Logger: hclog.NewNullLogger(), MemberTimeout: time.Hour,
-		Drain: func(context.Context) (func(), error) { return func() {}, nil },
-		Restart: restart.Method{
-			Name:  "test",
-			Check: func(context.Context, string) error { return nil },
-			Restart: func(context.Context, string) error {
-				m.Execs++
-				if m.Leaving != nil {
-					m.Leaving()
-				}
-				p.Kill(ErrKilled)
-				return nil
-			},
-		},
-	}
+	c := m.Config(started, func() error {
+		m.Execs++
+		if m.Leaving != nil {
+			m.Leaving()
+		}
+		p.Kill(ErrKilled)
+		return nil
+	})
+	c.Cluster = m.membership()
+	c.Tracking = watched{record, m.T, m.Seen}
+	c.AllowUnsigned = true
+	c.MemberTimeout = time.Hour
 	if m.peers != nil {
 		c.PeerClient = &http.Client{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
 			if p.isDead() {
@@ -293,7 +281,7 @@ func (m *Machine) Transcript() string {
 // ReplaceFile replaces the file name in the binary's directory with content, or removes it if content is empty.
 func (m *Machine) ReplaceFile(name, content string) {
 	m.T.Helper()
-	path := filepath.Join(filepath.Dir(m.Path), name)
+	path := m.Beside(name)
 	if err := os.Remove(path); err != nil {
 		m.T.Fatal(err)
 	}

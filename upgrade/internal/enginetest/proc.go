@@ -33,7 +33,8 @@ type Proc struct {
 	Binaries *binaries.Set
 	Trust    staging.Trust
 
-	lingers atomic.Bool // see Terminate
+	api     http.Handler // serves the other members of a Cluster
+	lingers atomic.Bool  // see Terminate
 
 	mu     sync.Mutex
 	Config upgrade.Config // as passed to New; see Reconfigure

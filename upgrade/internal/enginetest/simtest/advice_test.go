@@ -87,7 +87,7 @@ const repairTime = 30 * time.Second
 func packFixedRelease(t *testing.T, key archive.PrivateKey, unsigned bool) archivetest.Packed {
 	return archivetest.Pack(t, archivetest.Spec{
 		Product: "kvd", Program: "kvd", Version: fixedRelease, Counter: 9, Key: key, Unsigned: unsigned,
-		Files: map[string][]byte{"bin/" + localPlatform.String() + "/kvd": []byte(script(fixedRelease))},
+		Files: releaseFiles(fixedRelease),
 	})
 }
 

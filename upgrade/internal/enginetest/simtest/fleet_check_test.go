@@ -159,11 +159,11 @@ func (f *fleetSim) spares(view []cluster.Member, id string) bool {
 	for _, m := range view {
 		s := f.server(string(m.ID))
 		staysUp := s.id != id && m.Healthy && !s.mayStop
-		if staysUp && (s.gone || !s.trial && versionAt(s.path) != f.bad) {
+		if staysUp && (s.gone || !s.trial && s.Version() != f.bad) {
 			serving++
 		}
 	}
-	runs := versionAt(f.server(id).path)
+	runs := f.server(id).Version()
 	return serving >= f.needed.of(len(view)) || runs == f.bad || runs < f.run.Fleet.Oldest
 }
 
@@ -191,11 +191,11 @@ func (f *fleetSim) checkRestart(s *server) {
 		}
 		s.owes = f.run.ID
 		f.note(s.id, "restarts in its turn")
-	case slices.Contains(f.run.Fleet.CatchingUp, s.id) && versionAt(s.path) < s.proc.version:
+	case slices.Contains(f.run.Fleet.CatchingUp, s.id) && s.Version() < s.proc.version:
 		f.note(s.id, "goes back by itself")
 	case slices.Contains(f.run.Fleet.CatchingUp, s.id):
 		f.note(s.id, "catches up")
-	case t == nil && versionAt(s.path) == f.run.Fleet.Target.Version &&
+	case t == nil && s.Version() == f.run.Fleet.Target.Version &&
 		(s.proc.version < f.run.Fleet.Oldest || s.proc.version == f.bad):
 		f.note(s.id, "catches up while it does not serve")
 	case !f.unsure():

@@ -52,7 +52,7 @@ func (f *fleetSim) planWork() {
 	for i, v := range versions[1:] {
 		f.archives[v] = archivetest.Pack(f.t, archivetest.Spec{
 			Product: "kvd", Program: "kvd", Version: v, Counter: uint64(i + 1), Key: f.key,
-			Files: map[string][]byte{"bin/" + localPlatform.String() + "/kvd": []byte(script(v))},
+			Files: releaseFiles(v),
 		}).Bytes
 	}
 }

@@ -5,29 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // A server holds the state of one member of a simulated fleet that outlives its processes.
 type server struct {
-	f        *fleetSim
-	id, path string
-	blobs    archivetest.Memory
-	rng      *rand.Rand // chooses this server's delays
+	enginetest.Disk
+	f   *fleetSim
+	id  string
+	rng *rand.Rand // chooses this server's delays
 
 	proc       *fleetProcess // nil while it is down
 	gone       bool          // permanently removed, or about to be
@@ -67,8 +61,9 @@ type fleetProcess struct {
 func (f *fleetSim) add() {
 	n := len(f.servers) + 1
 	s := &server{f: f, id: fmt.Sprintf("s%02d", n), rng: rand.New(rand.NewPCG(f.seed, uint64(n)))}
-	s.path = filepath.Join(f.dir, s.id, "kvd")
-	if err := errors.Join(os.Mkdir(filepath.Dir(s.path), 0o755), os.WriteFile(s.path, []byte(script(versions[0])), 0o755)); err != nil {
+	var err error
+	s.Disk, err = enginetest.NewDisk(filepath.Join(f.dir, s.id))
+	if err != nil {
 		f.violate("%w", err)
 		return
 	}
@@ -84,20 +79,12 @@ func (s *server) takes(most time.Duration) time.Duration {
 // boot starts the installed binary.
 func (s *server) boot() {
 	f := s.f
-	p := &fleetProcess{s: s, version: versionAt(s.path), handle: f.backend.Handle(), died: make(chan struct{}), ended: make(chan struct{})}
+	p := &fleetProcess{s: s, version: s.Version(), handle: f.backend.Handle(),
+		died: make(chan struct{}), ended: make(chan struct{})}
 	p.unhealthy = p.version == f.bad || s.trial && s.faulty
 	var err error
-	booting := true
-	p.started, err = enginetest.BootAt(s.path, upgrade.Identity{Product: "kvd", Version: p.version}, guard.Process{
-		Gone: p.died,
-		Start: func(string) error {
-			if !booting {
-				f.locked(p.restartAfterRollback)
-			}
-			return errRolledBack
-		},
-	})
-	if booting = false; errors.Is(err, errRolledBack) {
+	p.started, err = s.StartProcess(p.died, func() { f.locked(p.restartAfterRollback) })
+	if errors.Is(err, enginetest.ErrRolledBack) {
 		s.noteRollback(p.version)
 		s.boot()
 		return
@@ -127,29 +114,28 @@ func (s *server) boot() {
 
 func (p *fleetProcess) config() upgrade.Config {
 	s, f := p.s, p.s.f
-	c := upgrade.Config{
-		Started: p.started, Archives: &s.blobs, Keys: []archive.PublicKey{f.key.Public()}, Logger: hclog.NewNullLogger(),
-		Fleet: wire{p.handle, p}, MemberID: cluster.MemberID(s.id), MinAvailable: f.needed.setting,
-		MemberTimeout: fleetTurn, ConfirmTimeout: fleetTrial, MinHealthy: 4 * time.Second,
-		Ready: func(context.Context) error {
-			if p.unhealthy {
-				return errors.New("answers 500")
-			}
-			return nil
-		},
-		Drain: func(context.Context) (func(), error) {
-			f.locked(func() { p.drained++ })
-			return func() { f.locked(func() { p.drained-- }) }, nil
-		},
-		Restart: restart.Method{
-			Name:    "simulated",
-			Check:   func(context.Context, string) error { return nil },
-			Confirm: func() { f.locked(p.confirms) },
-			Restart: func(context.Context, string) error {
-				f.locked(p.restarts)
-				return nil
-			},
-		},
+	c := s.Config(p.started, func() error {
+		f.locked(p.restarts)
+		return nil
+	})
+	c.Restart.Confirm = func() { f.locked(p.confirms) }
+	c.Keys = []archive.PublicKey{f.key.Public()}
+	c.Fleet = wire{p.handle, p}
+	c.MemberID = cluster.MemberID(s.id)
+	c.MinAvailable = f.needed.setting
+	c.MemberTimeout = fleetTurn
+	c.ConfirmTimeout = fleetTrial
+	c.MinHealthy = 4 * time.Second
+
+	c.Ready = func(context.Context) error {
+		if p.unhealthy {
+			return errors.New("answers 500")
+		}
+		return nil
+	}
+	c.Drain = func(context.Context) (func(), error) {
+		f.locked(func() { p.drained++ })
+		return func() { f.locked(func() { p.drained-- }) }, nil
 	}
 	if f.configure != nil {
 		f.configure(&c)
@@ -187,7 +173,7 @@ func (p *fleetProcess) restarts() {
 	}
 
 	s := p.s
-	if sameBinary := versionAt(s.path) == p.version; sameBinary && s.f.restartsInRollingRestart(s) {
+	if sameBinary := s.Version() == p.version; sameBinary && s.f.restartsInRollingRestart(s) {
 		s.f.note(s.id, "restarts in a rolling restart")
 	} else {
 		s.f.checkRestart(s)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"runtime"
 	"slices"
 	"time"
 
@@ -16,8 +15,6 @@ import (
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 )
-
-var localPlatform = archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}
 
 // A record mirrors the shared upgrade record, with the history that the invariant checks need.
 type record struct {
@@ -87,7 +84,7 @@ func (w *world) checkCall(o *op) {
 		}
 		m.selfStopped = true
 	case "commit", "exec":
-		m.beforeCommit = m.installed()
+		m.beforeCommit = m.Version()
 		if !m.selfStopped && !p.rollingBack {
 			w.violate("4: %s of %s without a restart that was granted", o.what, p.name)
 		}
@@ -124,7 +121,7 @@ func (w *world) checkResult(o *op, v verdict, err error) {
 			}
 		}
 	case "prepare", "discard", "drain", "forget":
-		if v := m.installed(); v != o.p.version && !m.selfStopped && !m.journalInPhase("returning") {
+		if v := m.Version(); v != o.p.version && !m.selfStopped && !m.journalInPhase("returning") {
 			w.violate("4: %s runs %s, and after %s its program is %q", o.p.name, o.p.version, o.what, v)
 		}
 	case "transfer":
@@ -137,7 +134,7 @@ func (w *world) checkResult(o *op, v verdict, err error) {
 
 // checkFiles checks that m has a complete binary installed.
 func (w *world) checkFiles(m *machine) {
-	if m.installed() == "" {
+	if m.Version() == "" {
 		w.violate("5: the program of %s is not complete", m.name)
 	}
 }
@@ -278,7 +275,7 @@ func (w *world) swapped(ctx context.Context, p *process, key string, value []byt
 // allRun reports whether every member has version installed, and no running process has another version.
 func (w *world) allRun(version string) bool {
 	return !slices.ContainsFunc(w.currentMembers(), func(m *machine) bool {
-		return m.installed() != version || m.proc != nil && m.proc.version != version
+		return m.Version() != version || m.proc != nil && m.proc.version != version
 	})
 }
 
@@ -297,7 +294,7 @@ func (w *world) checkEnd() bool {
 		if m.trial.on {
 			w.violate("21: %s is still on trial at the end", m.name)
 		}
-		if kept := m.previousVersion(); kept != "" && !w.run.Committed.IsZero() {
+		if kept := m.PreviousVersion(); kept != "" && !w.run.Committed.IsZero() {
 			w.violate("19: the way back was given up, and %s keeps %s", m.name, kept)
 		}
 	}

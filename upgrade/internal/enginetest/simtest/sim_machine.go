@@ -7,45 +7,25 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/archive/archivetest"
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
-	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
-	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // versions lists the versions of the simulated server, oldest first.
 var versions = []string{"1.0.0", "1.1.0", "1.2.0"}
 
-// script returns the simulated binary of the test server kvd: a shell script that reports the given version when the
-// library starts it briefly to identify it.
-func script(version string) string {
-	return fmt.Sprintf(`#!/bin/sh
-if [ -n "$LEADERLAST_PROBE" ]; then
-	echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"kvd","version":"%s","os":"%s","arch":"%s","reads":[1],"writes":1,"features":"%s"}' >&3
-	exit 0
-fi
-echo %s
-`, version, runtime.GOOS, runtime.GOARCH, features.Label, version)
-}
-
 // A machine holds the state of one member that outlives its processes. All fields are guarded by the world's mutex.
 type machine struct {
-	w     *world
-	name  string
-	path  string // the path of the binary
-	blobs *archivetest.Memory
+	enginetest.Disk
+	w    *world
+	name string
 
 	proc        *process // nil while down
 	boots       int
@@ -105,51 +85,21 @@ type process struct {
 	writer        string                      // the request that makes the current swap, or "" for the loop
 }
 
-var errKilled = errors.New("killed")
-
 // newMachine adds a machine with the oldest version installed, without starting it.
 func (w *world) newMachine(name string) *machine {
-	dir := filepath.Join(w.dir, name)
-	m := &machine{w: w, name: name, path: filepath.Join(dir, "kvd"), blobs: &archivetest.Memory{}, everInstalled: versions[:1:1]}
-	err := os.Mkdir(dir, 0o755)
-	if err == nil {
-		err = os.WriteFile(m.path, []byte(script(versions[0])), 0o755)
-	}
+	disk, err := enginetest.NewDisk(filepath.Join(w.dir, name))
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	m := &machine{Disk: disk, w: w, name: name, everInstalled: versions[:1:1]}
 	w.machines[name] = m
 	w.order = append(w.order, name)
 	return m
 }
 
-// installed returns the version of the installed binary, or "" if that is missing, incomplete or not executable.
-func (m *machine) installed() string {
-	return versionAt(m.path)
-}
-
-// previousVersion returns the version of the binary that is kept for a rollback, or "" if there is none.
-func (m *machine) previousVersion() string {
-	return versionAt(filepath.Join(filepath.Dir(m.path), ".kvd.previous"))
-}
-
-// versionAt returns the version of the simulated binary at path, or "" if there is no complete, executable one.
-func versionAt(path string) string {
-	b, err := os.ReadFile(path)
-	if info, e := os.Stat(path); err != nil || e != nil || info.Mode()&0o111 == 0 {
-		return ""
-	}
-	for _, v := range versions {
-		if string(b) == script(v) {
-			return v
-		}
-	}
-	return ""
-}
-
 // leftovers lists the files, open journal phases and blobs that should not remain after the final cleanup.
 func (m *machine) leftovers() []string {
-	entries, err := os.ReadDir(filepath.Dir(m.path))
+	entries, err := os.ReadDir(filepath.Dir(m.Path))
 	if err != nil {
 		m.w.t.Fatal(err)
 	}
@@ -167,7 +117,7 @@ func (m *machine) leftovers() []string {
 			left = append(left, "a journal that says "+open)
 		}
 	}
-	for info := range m.blobs.List(m.w.t.Context()) {
+	for info := range m.Blobs.List(m.w.t.Context()) {
 		left = append(left, "blob "+string(info.Digest))
 	}
 	return left
@@ -178,7 +128,7 @@ func (m *machine) journalInPhase(phase string) bool { return m.journalHas(`"phas
 
 // journalHas reports whether the machine's upgrade journal contains text.
 func (m *machine) journalHas(text string) bool {
-	b, err := os.ReadFile(filepath.Join(filepath.Dir(m.path), ".kvd.upgrade.json"))
+	b, err := os.ReadFile(m.Beside(".kvd.upgrade.json"))
 	return err == nil && strings.Contains(string(b), text)
 }
 
@@ -190,30 +140,21 @@ func (m *machine) justRolledBack() bool {
 // boot starts a simulated process of the installed binary, with a real Orchestrator. The world's mutex must be held.
 func (m *machine) boot() {
 	w := m.w
-	version := m.installed()
+	version := m.Version()
 	if version == "" {
 		w.violate("5: %s is started, and its program is not complete", m.name)
 		return
 	}
 	m.boots++
 	p := &process{
-		m: m, name: fmt.Sprintf("%s#%d", m.name, m.boots), version: version, digest: string(archive.DigestOf([]byte(script(version)))),
-		gone: make(chan struct{}), ended: make(chan struct{}), own: loopView{readAt: map[string]time.Time{}},
+		m: m, name: fmt.Sprintf("%s#%d", m.name, m.boots), version: version,
+		digest: string(archive.DigestOf([]byte(enginetest.Script(version)))),
+		gone:   make(chan struct{}), ended: make(chan struct{}), own: loopView{readAt: map[string]time.Time{}},
 		membersRead: map[string][]cluster.Member{},
 	}
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
-	booting := true
-	started, err := enginetest.BootAt(m.path, upgrade.Identity{Product: "kvd", Version: version}, guard.Process{
-		Gone: p.gone,
-		Start: func(string) error {
-			if !booting {
-				p.restartAfterRollback()
-			}
-			return errRolledBack
-		},
-	})
-	booting = false
-	if errors.Is(err, errRolledBack) {
+	started, err := m.StartProcess(p.gone, p.restartAfterRollback)
+	if errors.Is(err, enginetest.ErrRolledBack) {
 		w.seen["program is put back"]++
 		m.rolledBackAt = time.Now()
 		w.log.add(m.name, "is rolling back to the previous binary in place of version %s", version)
@@ -225,19 +166,15 @@ func (m *machine) boot() {
 		return
 	}
 	p.boot, p.started = started.BootID, started
-	c := upgrade.Config{
-		Started: started, Archives: m.blobs, Cluster: w.cluster.Membership(m.name), Tracking: w.cluster.Record(m.name),
-		AllowUnsigned: true, Logger: hclog.NewNullLogger(), MemberTimeout: w.memberTimeout, PeerClient: &http.Client{Transport: network{p}},
-		Replacer: &upgrade.Executable{Program: started.Program},
-		Drain:    func(context.Context) (func(), error) { return func() {}, nil },
-		Stop:     func(context.Context) error { return nil },
-		Ready:    func(context.Context) error { return nil },
-		Restart: restart.Method{
-			Name:    "simulated",
-			Check:   func(context.Context, string) error { return nil },
-			Restart: func(context.Context, string) error { return nil },
-		},
-	}
+	c := m.Config(started, func() error { return nil })
+	c.Cluster = w.cluster.Membership(m.name)
+	c.Tracking = w.cluster.Record(m.name)
+	c.AllowUnsigned = true
+	c.MemberTimeout = w.memberTimeout
+	c.PeerClient = &http.Client{Transport: network{p}}
+	c.Replacer = &upgrade.Executable{Program: started.Program}
+	c.Stop = func(context.Context) error { return nil }
+	c.Ready = func(context.Context) error { return nil }
 	if w.sim.Maintenance {
 		p.configureUpkeep(&c)
 	}
@@ -250,7 +187,7 @@ func (m *machine) boot() {
 		w.violate("%s: %v", p.name, err)
 		return
 	}
-	p.handler, err = p.newHandler()
+	p.handler, err = enginetest.NewAPI(p.Orchestrator)
 	if err != nil {
 		w.violate("%s: %v", p.name, err)
 		return
@@ -287,9 +224,6 @@ func (m *machine) boot() {
 	})
 }
 
-// errRolledBack is returned by the simulated exec of the previous binary, where a real exec would not return.
-var errRolledBack = errors.New("starts over as the program from before")
-
 // restartAfterRollback simulates the exec after a local rollback: it kills p and boots the restored binary.
 func (p *process) restartAfterRollback() {
 	w := p.m.w
@@ -323,7 +257,7 @@ func (p *process) die(why string) {
 	p.dead = true
 	p.m.w.log.add(p.name, "ends: %s", why)
 	close(p.gone)
-	p.cancel(errKilled)
+	p.cancel(enginetest.ErrKilled)
 	if p.m.proc == p {
 		p.m.proc = nil
 	}

@@ -170,7 +170,7 @@ func (w *world) checkAcceptedRestart(p *process, r *tracking.Restart, now runsta
 
 // couldRollBackTo reports whether m runs another version, and keeps this one.
 func (m *machine) couldRollBackTo(version string) bool {
-	return m.installed() != version && m.previousVersion() == version
+	return m.Version() != version && m.PreviousVersion() == version
 }
 
 // noteOwedRollback keeps w.owesRollback up to date, as the run changes from old to now.

@@ -77,8 +77,8 @@ func (w *world) beginExam() {
 // canTake reports whether the cluster, as the faults have left it, can take an exam in s.
 func (w *world) canTake(s subject) bool {
 	members := w.currentMembers()
-	earlier := members[0].previousVersion()
-	keepsOther := func(m *machine) bool { return m.previousVersion() != earlier }
+	earlier := members[0].PreviousVersion()
+	keepsOther := func(m *machine) bool { return m.PreviousVersion() != earlier }
 	canRollBack := w.run.Committed.IsZero() && earlier != "" && !slices.ContainsFunc(members, keepsOther) &&
 		decide.Before(w.ran, versions[w.target]) == earlier
 
@@ -256,8 +256,8 @@ func (w *world) rollBackBesideDrain() []task {
 	}
 
 	drainLeader := w.drainUntilYes(func() *machine { return w.machines[w.leader()] }, func(m *machine) {
-		if follows := holder.installed() != bad; follows != (w.exam.subject == leftOut) {
-			w.violate("M5: %s has %s after its return", holder.name, holder.installed())
+		if follows := holder.Version() != bad; follows != (w.exam.subject == leftOut) {
+			w.violate("M5: %s has %s after its return", holder.name, holder.Version())
 		}
 		w.useYes(m)
 	})

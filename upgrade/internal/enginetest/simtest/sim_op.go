@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/wait"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // An op is a call from a simulated process that waits for the simulation loop to schedule it.
@@ -125,7 +126,7 @@ func goroutineEntry() string {
 // other goroutines wait for, it returns an error instead.
 func (p *process) exit(o *op) error {
 	if o.soft {
-		return errKilled
+		return enginetest.ErrKilled
 	}
 	runtime.Goexit()
 	return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A driver holds the state of the simulated operator, who works towards completing the upgrade.
@@ -55,9 +56,10 @@ func (w *world) packAll() {
 	for i, v := range versions[1:] {
 		p := archivetest.Pack(w.t, archivetest.Spec{
 			Product: "kvd", Program: "kvd", Version: v, Counter: uint64(i + 1), Unsigned: true,
-			Files: map[string][]byte{"bin/" + localPlatform.String() + "/kvd": []byte(script(v))},
+			Files: releaseFiles(v),
 		})
-		w.archives[v] = packed{bytes: p.Bytes, blobs: []archive.Digest{p.Digest, archive.DigestOf([]byte(script(v)))}}
+		binary := archive.DigestOf([]byte(enginetest.Script(v)))
+		w.archives[v] = packed{bytes: p.Bytes, blobs: []archive.Digest{p.Digest, binary}}
 	}
 }
 
@@ -329,4 +331,9 @@ func describeWaiting(r runstate.Run) string {
 		s += ", " + describeRestart(r.Restart, r.Restart)
 	}
 	return s
+}
+
+// releaseFiles returns the files in the archive of a version.
+func releaseFiles(version string) map[string][]byte {
+	return map[string][]byte{"bin/" + enginetest.Platform().String() + "/kvd": []byte(enginetest.Script(version))}
 }

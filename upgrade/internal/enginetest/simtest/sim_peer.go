@@ -7,10 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/upgrade/httpapi"
+	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 // A network carries the requests of one process to the handlers of the others.
@@ -48,22 +47,19 @@ func (p *process) serve(from string, r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), caller{}, "peer "+from+asker))
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	answer := httptest.NewRecorder()
+	var resp *http.Response
 	done := make(chan struct{})
-	whole := false
 	p.m.w.calls.Go(func() {
 		defer close(done)
-		p.handler.ServeHTTP(answer, r.Clone(ctx))
-		whole = true
+		resp = enginetest.Deliver(p.handler, r.WithContext(ctx))
 	})
 	<-done
-	if !whole || p.ctx.Err() != nil {
+	if resp == nil || p.ctx.Err() != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, errReset)
 	}
 	if err := r.Context().Err(); err != nil {
 		return nil, err
 	}
-	resp := answer.Result()
 	resp.Request = r
 	if p.m.w.truncatesBody() {
 		b, _ := io.ReadAll(resp.Body)
@@ -83,11 +79,4 @@ func (w *world) truncatesBody() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return !w.calm && w.lossy > 0 && w.chance(w.lossy)
-}
-
-// newHandler returns the upgrade API of the simulated process, which admits every caller.
-func (p *process) newHandler() (http.Handler, error) {
-	return httpapi.New(httpapi.Config{
-		Upgrader: p.Orchestrator, Authorize: func(*http.Request, httpapi.Right) error { return nil },
-	})
 }

@@ -22,7 +22,7 @@ const returnsDuringUpgrade = "a release that was rolled back returns during an u
 // installed it. If that member is still on trial, it may yet roll back, so an upgrade adds the version at its first turn.
 func (w *world) noteRunStart(old, now runstate.Run) {
 	begins := now.Status == tracking.Working && (old.ID != now.ID || old.Status != now.Status)
-	all := w.machines[w.order[0]].installed()
+	all := w.machines[w.order[0]].Version()
 	if now.Kind != tracking.KindRollback {
 		onTrial := slices.ContainsFunc(w.currentMembers(), func(m *machine) bool { return m.trial.on })
 		grants := len(now.Turns) > len(old.Turns) && all != now.Archive.Version
@@ -45,7 +45,7 @@ func (w *world) noteRunStart(old, now runstate.Run) {
 // checkRollbackTarget checks that a new rollback targets the last version that ran on all members before the current
 // one.
 func (w *world) checkRollbackTarget(now runstate.Run) {
-	if all := w.machines[w.order[0]].installed(); w.allRun(all) {
+	if all := w.machines[w.order[0]].Version(); w.allRun(all) {
 		w.ranOnAll(all)
 	}
 	last := w.ran[len(w.ran)-1]
@@ -81,14 +81,14 @@ func (w *world) finishesOrUndoesRollback(old, now runstate.Run) bool {
 // checked.
 func (w *world) lackOnlyNewcomers(version string) bool {
 	return !slices.ContainsFunc(w.currentMembers(), func(m *machine) bool {
-		return m.installed() != version && slices.Contains(m.everInstalled, version)
+		return m.Version() != version && slices.Contains(m.everInstalled, version)
 	})
 }
 
 // checkPendingRollback checks a rollback that is requested while the upgrade now is in progress. Its target must be the
 // last version that ran on all members before that upgrade.
 func (w *world) checkPendingRollback(now runstate.Run) {
-	if all := w.machines[w.order[0]].installed(); w.allRun(all) && all != now.Archive.Version {
+	if all := w.machines[w.order[0]].Version(); w.allRun(all) && all != now.Archive.Version {
 		w.ranOnAll(all)
 	}
 	last := w.ran[len(w.ran)-1]
@@ -124,14 +124,14 @@ func (w *world) checkFollowingRollback(old, now runstate.Run) {
 // replaces.
 func (w *world) checkInstalled(p *process) {
 	m := p.m
-	installed := m.installed()
+	installed := m.Version()
 	if installed == "" || installed == m.beforeCommit {
 		return
 	}
 	if back := p.own.run.Kind == tracking.KindRollback && !p.rollingBack; back && !slices.Contains(m.everInstalled, installed) {
 		w.violate("18: %s goes back from %s to %s, which did not run there before: %q did", m.name, m.beforeCommit, installed, m.everInstalled)
 	}
-	if kept := m.previousVersion(); kept != m.beforeCommit && p.rollingBack {
+	if kept := m.PreviousVersion(); kept != m.beforeCommit && p.rollingBack {
 		w.violate("18: %s has put %s back in place of %s, and keeps %q", m.name, installed, m.beforeCommit, kept)
 	}
 	m.everInstalled = append(m.everInstalled, installed)

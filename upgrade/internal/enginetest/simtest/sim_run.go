@@ -166,7 +166,7 @@ func (w *world) checkEnded(p *process, now runstate.Run) {
 		}
 		w.checkMembershipRecorded(p, now)
 		for _, m := range w.inRun(p) {
-			v := w.machines[m].installed()
+			v := w.machines[m].Version()
 			if v != now.Archive.Version && !tolerated(now, m) && !w.rollbackUnreported(now, m) {
 				w.violate("8: %s has %s when the run to %s finishes", m, v, now.Archive.Version)
 			}
@@ -185,7 +185,7 @@ func (w *world) checkEnded(p *process, now runstate.Run) {
 				w.seen[endsWithoutNews]++
 				continue
 			}
-			is := mach.name + " " + mach.installed()
+			is := mach.name + " " + mach.Version()
 			switch reported := strings.Contains(now.FinalState, is); {
 			case !strings.Contains(now.FinalState, mach.name+" "):
 				w.violate("9: the final state does not tell what %s runs: %q", mach.name, now.FinalState)
@@ -227,7 +227,7 @@ func (w *world) checkGrant(p *process, old, now runstate.Run, t tracking.Turn) {
 			continue
 		}
 		for _, other := range w.inRun(p) {
-			v := w.machines[other].installed()
+			v := w.machines[other].Version()
 			if other != t.Member && v != now.Archive.Version && !tolerated(now, other) && !w.rollbackUnreported(now, other) {
 				w.violate("6: %s leads and gets its turn, and %s still has %s", t.Member, other, v)
 			}

@@ -23,7 +23,7 @@ func (w *world) checkLateFailure(p *process, old, now runstate.Run, t tracking.T
 		w.violate("23: %s fails after its turn in a rollback, or without a line: %q", t.Member, t.Text)
 	case !slices.Contains(m.everInstalled, now.Archive.Version):
 		w.violate("23: %s fails after its turn, and never had %s: %s", t.Member, now.Archive.Version, t.Text)
-	case t.Reason != reasons.LeaderFailed && m.installed() == now.Archive.Version:
+	case t.Reason != reasons.LeaderFailed && m.Version() == now.Archive.Version:
 		w.violate("23: %s fails after its turn, and still has %s: %s", t.Member, now.Archive.Version, t.Text)
 	}
 }
