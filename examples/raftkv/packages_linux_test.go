@@ -16,7 +16,6 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/machinetest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
@@ -27,19 +26,13 @@ import (
 )
 
 // A packager builds releases by the recipes of docs/reference/packages.md.
-type packager struct {
-	*servertest.Server
-	binary *linktest.Binary
-}
+type packager struct{ *servertest.Server }
 
 func newPackager(t *testing.T) packager {
 	tiertest.Need(t, tiertest.CI)
 	hosttest.Needs(t, os.Getuid() == 0, "root")
 	machinetest.Needs(t, "dpkg-deb", "dpkg")
 	p := packager{Server: servertest.New(t)}
-	var err error
-	p.binary, err = linktest.Link(".", nil, "main.version")
-	p.Must(err)
 	page, err := os.ReadFile("../../docs/reference/packages.md")
 	p.Must(err)
 	for _, recipe := range regexp.MustCompile("(?s)```\\w+\n# (\\S+)\n(.*?)```").FindAllSubmatch(page, -1) {
@@ -48,9 +41,7 @@ func newPackager(t *testing.T) packager {
 	return p
 }
 
-func (p packager) build(version string) {
-	p.Must(p.binary.Write(p.Path("raftkv"), map[string]string{"main.version": version}))
-}
+func (p packager) build(version string) { builds.Write(p, p.Path("raftkv"), version) }
 
 // pack returns the path of a package of the last binary that was built.
 func (p packager) pack(version string) string {

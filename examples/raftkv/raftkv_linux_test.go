@@ -7,12 +7,10 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,15 +18,14 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/freeport"
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-func TestMain(m *testing.M) {
-	proctest.Guard()
-	os.Exit(m.Run())
-}
+var builds = &servertest.Builds{Product: "raftkv", Package: "."}
+
+func TestMain(m *testing.M) { servertest.Main(m, runtime.GOMAXPROCS(0), builds) }
 
 // certify writes into dir the certificates of the member with index i, whose raft port is l.
 func certify(t *testing.T, ca *democerts.Authority, i int, l net.Listener, dir string) {
@@ -39,23 +36,9 @@ func certify(t *testing.T, ca *democerts.Authority, i int, l net.Listener, dir s
 	}
 }
 
-// A member is a directory with a server in it.
 type member struct {
-	dir, addr string
-	log       bytes.Buffer
-	ended     chan error
-}
-
-// run runs a command of the operator on the machine of m.
-func (m *member) run(t *testing.T, args ...string) string {
-	t.Helper()
-	cmd := exec.Command("./raftkv", append([]string{"upgrade"}, args...)...)
-	cmd.Dir = m.dir
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("raftkv upgrade %v: %v\n%s", args, err, out)
-	}
-	return string(out)
+	*servertest.Server // nil if the member runs in the test's process
+	addr               string
 }
 
 // ask sends a request, and returns the answer.
@@ -83,17 +66,6 @@ func write(ctx context.Context, members []*member, key, value string) error {
 // that was acknowledged is lost.
 func TestRoll(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	binary, err := linktest.Link(".", nil, "main.version")
-	if err != nil {
-		t.Fatal(err)
-	}
-	versions := t.TempDir()
-	build := func(version, path string) {
-		t.Helper()
-		if err := binary.Write(path, map[string]string{"main.version": version}); err != nil {
-			t.Fatal(err)
-		}
-	}
 	ca, err := democerts.New()
 	if err != nil {
 		t.Fatal(err)
@@ -101,50 +73,25 @@ func TestRoll(t *testing.T) {
 	var members []*member
 	var all []string
 	for i := range 3 {
-		free, peers := proctest.Listen(t), proctest.Listen(t)
-		m := &member{dir: filepath.Join(versions, fmt.Sprint("m", i+1)), addr: free.Addr().String(), ended: make(chan error, 1)}
-		members, all = append(members, m), append(all, fmt.Sprintf("m%d=%s", i+1, peers.Addr()))
-		freeport.Release(free)
+		m := &member{Server: servertest.New(t)}
+		m.addr = m.Addr
+		m.Label = fmt.Sprint("m", i+1)
+		m.Tool = m.Path("raftkv")
+		m.Install(builds, "1.0.0")
+		members = append(members, m)
+
+		peers := proctest.Listen(t)
 		freeport.Release(peers)
-		build("1.0.0", filepath.Join(m.dir, "raftkv"))
-		certify(t, ca, i, peers, m.dir)
+		certify(t, ca, i, peers, m.Dir)
+		all = append(all, fmt.Sprintf("%s=%s", m.Label, peers.Addr()))
 	}
 	first := members[0]
-	first.run(t, "keygen", "--no-password", "--out", "release")
-	key, err := os.ReadFile(filepath.Join(first.dir, "release.pub"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	build("1.1.0", filepath.Join(first.dir, "build/bin/linux/amd64/raftkv"))
-	first.run(t, "pack", "--version", "1.1.0", "--counter", "2", "--stored", "--out", "1.1.0.zip", "build")
-	first.run(t, "sign", "--key", "release.key", "1.1.0.zip")
+	first.Release = builds.Archive(t, "1.1.0")
 
-	for i, m := range members {
-		if err := os.WriteFile(filepath.Join(m.dir, "release.pub"), key, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		server := exec.Command("./raftkv", "-id", fmt.Sprint("m", i+1), "-http", m.addr,
-			"-members", strings.Join(all, ","),
-			"-tls-ca", democerts.CAFile, "-tls-cert", democerts.CertFile, "-tls-key", democerts.KeyFile)
-		server.Dir, server.Stdout, server.Stderr = m.dir, &m.log, &m.log
-		if err := server.Start(); err != nil {
-			t.Fatal(err)
-		}
-		go func() { m.ended <- server.Wait() }()
+	for _, m := range members {
+		m.Start(m.Command("./raftkv", "-id", m.Label, "-http", m.Addr, "-members", strings.Join(all, ","),
+			"-tls-ca", democerts.CAFile, "-tls-cert", democerts.CertFile, "-tls-key", democerts.KeyFile))
 	}
-	defer func() {
-		for _, p := range proctest.Marked(proctest.Variable + "=" + os.Getenv(proctest.Variable)) {
-			if exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.Pid)); strings.HasPrefix(exe, versions) {
-				p.Signal(syscall.SIGTERM) // the watchdog may have become the server
-			}
-		}
-		for i, m := range members {
-			<-m.ended
-			if t.Failed() {
-				t.Logf("m%d:\n%s", i+1, m.log.String())
-			}
-		}
-	}()
 
 	begun, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -183,14 +130,14 @@ func TestRoll(t *testing.T) {
 			}
 		})
 	}
-	text := first.run(t, "1.1.0.zip", "--yes")
+	text := first.Run("RELEASE --yes", 0)
 	stop()
 	<-ended
 	readers.Wait()
 	if !strings.Contains(text, "finished: raftkv 1.1.0") || !strings.Contains(text, "hands over leadership") {
 		t.Errorf("the upgrade:\n%s", text)
 	}
-	want, err := os.ReadFile(filepath.Join(first.dir, "build/bin/linux/amd64/raftkv"))
+	want, err := os.ReadFile(builds.Binary(t, "1.1.0"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +146,7 @@ func TestRoll(t *testing.T) {
 		t.Error("nothing was written meanwhile")
 	}
 	for i, m := range members {
-		if got, err := os.ReadFile(filepath.Join(m.dir, "raftkv")); err != nil || !bytes.Equal(got, want) {
+		if got, err := os.ReadFile(m.Tool); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("m%d has another program: %v", i+1, err)
 		}
 		for end := time.Now().Add(30 * time.Second); time.Now().Before(end); { // it follows the leader

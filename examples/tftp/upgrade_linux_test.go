@@ -16,7 +16,6 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
@@ -134,15 +133,7 @@ func TestPort69(t *testing.T) {
 func TestDemo(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
 	t.Parallel()
-	binary, err := linktest.Link(".", nil, "main.version")
-	path := filepath.Join(t.TempDir(), "tftp")
-	if err == nil {
-		err = binary.Write(path, map[string]string{"main.version": "1.0.0"})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := showtest.Start(t, path, nil, "demo")
+	d := showtest.Start(t, builds.Binary(t, "1.0.0"), nil, "demo")
 	if err := d.Wait(); err != nil || !regexp.MustCompile(`all [1-9]\d* files have arrived whole`).MatchString(d.Out.Text()) {
 		t.Fatalf("the demo ends with %v:\n%s%s", err, d.Out.Text(), d.Errs.Text())
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,7 +15,6 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/runstate"
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -27,7 +25,6 @@ const released = "released"
 
 // binaries holds what the members can run.
 type binaries struct {
-	today    *linktest.Binary
 	released []byte
 	flags    []string // passed to every member
 }
@@ -61,7 +58,7 @@ func newCluster(t *testing.T, p binaries, members ...string) *cluster {
 
 func (s *cluster) install(path, version string) {
 	if version != released {
-		s.Must(s.today.Write(path, map[string]string{"main.version": version}))
+		builds.Write(s, path, version)
 		return
 	}
 	s.WriteFile(path, s.released, 0o755)
@@ -100,15 +97,11 @@ func (s *cluster) runs(id string) string { return s.ask(id, "/") }
 
 func (s *cluster) ask(id, path string) string {
 	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	res, err := client.Get("http://" + s.members[id].http + path)
+	text, err := servertest.ReadResponse(client.Get("http://" + s.members[id].http + path))
 	if err != nil {
 		return ""
 	}
-	defer res.Body.Close()
-	if text, err := io.ReadAll(res.Body); err == nil && res.StatusCode == http.StatusOK {
-		return string(text)
-	}
-	return ""
+	return text
 }
 
 // await is Await, with the run in the message of a failure.

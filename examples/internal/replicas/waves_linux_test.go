@@ -3,30 +3,25 @@ package main
 import (
 	"os"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/linktest"
-	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/servertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-func TestMain(m *testing.M) {
-	proctest.Guard()
-	os.Exit(m.Run())
-}
+var builds = &servertest.Builds{Product: "replicas", Package: "."}
+
+func TestMain(m *testing.M) { servertest.Main(m, runtime.GOMAXPROCS(0), builds) }
 
 func TestWavesBesideReleased(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	var p binaries
 	var err error
 	p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Oldest, "main.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.today, err = linktest.Link(".", nil, "main.version")
 	if err != nil {
 		t.Fatal(err)
 	}
