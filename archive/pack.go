@@ -29,6 +29,9 @@ type PackConfig struct {
 	Files    []PackFile // the files to include, in any order; at least one must be under bin/
 	Format   Format     // the container format; Zip if empty
 	Stored   bool       // disables compression, which makes the archive larger but faster to unpack
+
+	// Keys sign the archive, if there are any. That is faster than a call of [Sign] for each.
+	Keys []PrivateKey
 }
 
 // A PackFile is one input file of [Pack].
@@ -47,9 +50,8 @@ func overPackLimit(name string) *Error {
 	return refuse(TooLarge, name, fmt.Sprintf("this file takes the archive over the limit of %d bytes", int64(maxPacked)))
 }
 
-// Pack writes an unsigned release archive to w, and returns its description. The output is reproducible with the same
-// Go version: file times, owners and order do not affect it. Each file is read twice, and only a buffer is held in
-// memory.
+// Pack writes a release archive to w, and returns its description. The output is reproducible with the same Go version:
+// file times, owners and order do not affect it. Each file is read twice, and only a buffer is held in memory.
 //
 // For invalid input, the error is an [*Error] with the reason [BadInput], or with the reason for which [Check] would
 // refuse the archive. Some output may already have been written to w.
@@ -80,7 +82,11 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 	if err != nil {
 		return Release{}, err
 	}
-	members := append([]packMember{contentMember(SumsName, sums)}, listed...)
+	signatures, err := signPacked(&release, sums, c.Keys)
+	if err != nil {
+		return Release{}, err
+	}
+	members := slices.Concat([]packMember{contentMember(SumsName, sums)}, signatures, listed)
 
 	out := &countingHash{w: w, hash: sha256.New()}
 	if c.Format == TarGzip {

@@ -3,6 +3,7 @@ package archive_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -119,6 +120,64 @@ func TestPackSignCheck(t *testing.T) {
 			t.Errorf("created %v", r.Manifest.Created)
 		}
 	})
+}
+
+// A repeated publication must yield the published archives, whichever way they were signed.
+func TestPackWithKeysEqualsPackAndSign(t *testing.T) {
+	eachFormat(t, func(t *testing.T, c archive.PackConfig) {
+		first := newKey(t)
+		second := newKey(t)
+		unsigned, _ := pack(t, c)
+		want := sign(t, sign(t, unsigned, first, ""), second, "")
+
+		c.Keys = []archive.PrivateKey{first, second, first}
+		got, release := pack(t, c)
+		if !bytes.Equal(got, want) {
+			t.Error("the archive differs from the one that Sign writes")
+		}
+		if release.Archive != archive.DigestOf(want) || release.Size != int64(len(want)) {
+			t.Errorf("Pack says %s of %d bytes", release.Archive, release.Size)
+		}
+		if release.Unsigned || !slices.Equal(release.SignedBy, []string{first.ID(), second.ID()}) {
+			t.Errorf("unsigned is %v, and the signers are %v", release.Unsigned, release.SignedBy)
+		}
+	})
+}
+
+func TestPackRefusesKeys(t *testing.T) {
+	var tooMany []archive.PrivateKey
+	for range 17 {
+		tooMany = append(tooMany, newKey(t))
+	}
+
+	tests := []struct {
+		name  string
+		keys  []archive.PrivateKey
+		files int
+		want  string
+	}{
+		{name: "a zero key", keys: []archive.PrivateKey{{}}, files: 1, want: archive.BadKey},
+		{name: "too many signatures", keys: tooMany, files: 1, want: archive.TooManyFiles},
+		{name: "too many entries", keys: tooMany[:2], files: archive.MaxEntries - 3, want: archive.TooManyFiles},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			config := packConfig(t, archive.Zip, true)
+			file := config.Files[0]
+			config.Files = nil
+			for i := range test.files {
+				file.Name = fmt.Sprint("bin/linux/amd64/", i)
+				config.Files = append(config.Files, file)
+			}
+
+			config.Keys = test.keys
+			_, err := archive.Pack(io.Discard, config)
+			wantReason(t, err, test.want)
+
+			config.Keys = test.keys[:len(test.keys)-1]
+			pack(t, config)
+		})
+	}
 }
 
 // Other tools read what Pack makes, and see the same.

@@ -37,7 +37,7 @@ func packZip(w io.Writer, members []packMember, stored bool) error {
 
 // createZipEntry writes the header of member, and returns the writer for its content. stored disables compression.
 func createZipEntry(archive *zip.Writer, member packMember, stored bool) (io.Writer, error) {
-	if stored || member.size == 0 {
+	if stored || member.size == 0 || isSignatureName(member.name) { // Sign does not compress a signature either
 		return archive.CreateRaw(storedZipHeader(member))
 	}
 	header := zipHeader(member)

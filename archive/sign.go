@@ -15,7 +15,7 @@ import (
 // nothing is written to dst.
 func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedComment string) error {
 	if key.IsZero() {
-		return refuse(BadKey, "", "there is no key to sign with")
+		return refuseZeroKey()
 	}
 	if len(trustedComment) > 1024 || !plainText(trustedComment) {
 		return refuse(BadInput, "", "the trusted comment is too long, or has control characters")
@@ -29,11 +29,10 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 	head := release.head
 
 	name, replaces := placeSignature(head, key.ID())
-	if !replaces && len(release.members) == MaxEntries {
-		return refuse(TooManyFiles, "", fmt.Sprintf("no signature can be added: the archive has %d entries", MaxEntries))
-	}
-	if !replaces && len(head.Signatures) == maxSignatures {
-		return refuse(TooManyFiles, "", fmt.Sprintf("no signature can be added: the archive has %d", maxSignatures))
+	if !replaces {
+		if err := admitSignature(len(release.members), len(head.Signatures)); err != nil {
+			return err
+		}
 	}
 	if trustedComment == "" {
 		trustedComment = defaultComment(release.manifest, head)
@@ -47,6 +46,46 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 		}
 	}
 	return operationError("sign", release.write(dst, signature))
+}
+
+// signPacked returns the files with the signatures of sums by keys, as calls of Sign would add them, and records the
+// signers in release.
+func signPacked(release *Release, sums []byte, keys []PrivateKey) ([]packMember, error) {
+	head := Head{Sums: sums, Signatures: make(map[string][]byte)}
+	var signatures []packMember
+	for _, key := range keys {
+		if key.IsZero() {
+			return nil, refuseZeroKey()
+		}
+		name, repeated := placeSignature(head, key.ID())
+		if repeated {
+			continue
+		}
+
+		entries := 1 + len(signatures) + len(release.Files) // the first is sha256sums
+		if err := admitSignature(entries, len(signatures)); err != nil {
+			return nil, err
+		}
+
+		head.Signatures[name] = key.sign(sums, defaultComment(release.Manifest, head))
+		signatures = append(signatures, contentMember(name, head.Signatures[name]))
+		release.SignedBy = append(release.SignedBy, key.ID())
+		release.Unsigned = false
+	}
+	return signatures, nil
+}
+
+func refuseZeroKey() *Error { return refuse(BadKey, "", "there is no key to sign with") }
+
+// admitSignature refuses a further signature if an archive with so many entries and signatures is full.
+func admitSignature(entries, signatures int) error {
+	if entries == MaxEntries {
+		return refuse(TooManyFiles, "", fmt.Sprintf("no signature can be added: the archive has %d entries", MaxEntries))
+	}
+	if signatures == maxSignatures {
+		return refuse(TooManyFiles, "", fmt.Sprintf("no signature can be added: the archive has %d", maxSignatures))
+	}
+	return nil
 }
 
 // defaultComment returns the text that names a release inside its signature (minisign's trusted comment), for signers

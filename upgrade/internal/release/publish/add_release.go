@@ -11,8 +11,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
@@ -197,49 +199,75 @@ func (f *Folder) cleanNotes(text string) string {
 }
 
 // build writes the signed archives of the release d into the directory work, and returns their feed entries. It repacks
-// d.Archive if that is set. Otherwise it packs one archive per platform and, unless there is exactly one platform, a
-// combined one.
+// d.Archive if that is set.
 func (f *Folder) build(ctx context.Context, d Draft, work string) (entries []feed.Archive, err error) {
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+
 	// Static hosts disagree about characters such as the plus sign in a path, so the names avoid them.
 	safe := strings.NewReplacer("+", "_", "/", "_", "~", "_", ":", "_")
 	dir := safe.Replace(d.Manifest.Version)
-	prefix := safe.Replace(d.Manifest.Product) + "-" + dir + "-"
+	prefix := filepath.Join(work, safe.Replace(d.Manifest.Product)+"-"+dir+"-")
 
-	// add calls write to create the archive with the given name, and appends the archive's feed entry to entries.
-	add := func(name string, write func(path string) error) error {
-		file := filepath.Join(work, name)
-		if err := context.Cause(ctx); err != nil {
-			return err
-		}
-		if err := write(file); err != nil {
-			return err
-		}
+	var files []string
+	if d.Archive != "" {
+		files = []string{prefix + "all" + extension(d.Archive)}
+		err = f.copySigned(files[0], d.Archive)
+	} else {
+		files, err = f.packBuilds(ctx, d, prefix)
+	}
+	if err != nil {
+		return nil, err
+	}
 
+	for _, file := range files {
 		entry, err := f.describe(file, d.Servers)
+		if err != nil {
+			return nil, err
+		}
+		name := filepath.Base(file)
 		entry.Path = dir + "/" + name
 		if d.ArchiveURL != "" {
 			entry.URL = strings.TrimRight(d.ArchiveURL, "/") + "/" + name
 		}
 		entries = append(entries, entry)
-		return err
 	}
+	return entries, nil
+}
 
-	if d.Archive != "" {
-		err := add(prefix+"all"+extension(d.Archive), func(to string) error { return f.copySigned(to, d.Archive) })
-		return entries, err
-	}
-
+// packBuilds packs and signs one archive for each platform of d and, unless there is exactly one platform, a combined
+// one. It returns their paths, which begin with prefix.
+//
+// Compressing an archive keeps only one core busy, so each core packs one. The largest goes first.
+func (f *Folder) packBuilds(ctx context.Context, d Draft, prefix string) ([]string, error) {
 	builds := byPlatform(d.Files)
 	if len(builds) != 1 {
 		builds = append(builds, build{"all", d.Files})
 	}
-	for _, b := range builds {
-		config := archive.PackConfig{Manifest: d.Manifest, Files: b.files}
-		if err := add(prefix+b.name+".zip", func(to string) error { return f.pack(to, config) }); err != nil {
-			return nil, err
+
+	files := make([]string, len(builds))
+	errs := make([]error, len(builds))
+	cores := make(chan struct{}, runtime.GOMAXPROCS(0))
+	var packing sync.WaitGroup
+	for i, b := range slices.Backward(builds) {
+		cores <- struct{}{}
+		if errs[i] = context.Cause(ctx); errs[i] != nil {
+			break
 		}
+
+		files[i] = prefix + b.name + ".zip"
+		config := archive.PackConfig{Manifest: d.Manifest, Files: b.files, Keys: f.c.Keys}
+		packing.Go(func() {
+			defer func() { <-cores }()
+			errs[i] = create(files[i], func(w io.Writer) error {
+				_, err := archive.Pack(w, config)
+				return err
+			})
+		})
 	}
-	return entries, nil
+	packing.Wait()
+	return files, cmp.Or(errs...)
 }
 
 // extension returns the extension under which the archive with that file name is published.
@@ -276,32 +304,6 @@ func byPlatform(files []archive.PackFile) (builds []build) {
 	}
 	slices.SortStableFunc(builds, func(a, b build) int { return strings.Compare(a.name, b.name) })
 	return builds
-}
-
-// pack writes the archive of c, signed by every key.
-func (f *Folder) pack(to string, c archive.PackConfig) error {
-	err := create(to, func(w io.Writer) error {
-		_, err := archive.Pack(w, c)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-
-	// Each key signs a copy, which then replaces the archive.
-	signed := to + ".signed"
-	for _, key := range f.c.Keys {
-		err := withFile(to, func(src *os.File, size int64) error {
-			return create(signed, func(w io.Writer) error { return archive.Sign(w, src, size, key, "") })
-		})
-		if err != nil {
-			return err
-		}
-		if err := os.Rename(signed, to); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // copySigned verifies a signed archive, and writes it in the form that the servers of every supported library version

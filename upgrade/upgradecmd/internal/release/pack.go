@@ -108,7 +108,7 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 		return err
 	}
 
-	keys, err := packKeys(ctx, s, probed.warnings)
+	config.Keys, err = packKeys(ctx, s, probed.warnings)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func runPack(ctx context.Context, s *Session, args []string) error {
 	s.Progress("packing")
 	var release archive.Release
 	err = writeFile(out, 0o644, func(w io.Writer) (err error) {
-		release, err = packAndSign(ctx, w, config, keys)
+		release, err = archive.Pack(cli.ContextWriter{Ctx: ctx, W: w}, *config)
 		return err
 	})
 	if err != nil {

@@ -1,9 +1,7 @@
 package release
 
 import (
-	"bytes"
 	"context"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -42,36 +40,4 @@ func protectInputs(s *Session, out string, files []archive.PackFile) error {
 		}
 	}
 	return nil
-}
-
-// packAndSign is like [archive.Pack], but adds a signature by each of keys. It signs in memory, where no other process
-// can replace the unsigned archive.
-func packAndSign(
-	ctx context.Context, w io.Writer, c *archive.PackConfig, keys []archive.PrivateKey,
-) (archive.Release, error) {
-	w = cli.ContextWriter{Ctx: ctx, W: w}
-	if len(keys) == 0 {
-		return archive.Pack(w, *c)
-	}
-
-	packed := new(bytes.Buffer)
-	release, err := archive.Pack(cli.ContextWriter{Ctx: ctx, W: packed}, *c)
-	if err != nil {
-		return release, err
-	}
-
-	for _, key := range keys {
-		signed := new(bytes.Buffer)
-		if err := archive.Sign(signed, bytes.NewReader(packed.Bytes()), int64(packed.Len()), key, ""); err != nil {
-			return release, err
-		}
-		packed = signed
-		release.SignedBy = append(release.SignedBy, key.ID())
-	}
-
-	// The signatures have changed the archive's digest and size.
-	release.Unsigned = false
-	release.Archive = archive.DigestOf(packed.Bytes())
-	release.Size, err = packed.WriteTo(w)
-	return release, err
 }
