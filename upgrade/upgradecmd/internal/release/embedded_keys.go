@@ -2,6 +2,7 @@ package release
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"slices"
 
@@ -11,12 +12,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 )
 
-// keyTail matches a minisign public key after its first letter, R.
-var keyTail = lazy.Regexp(`^W[Q-T][A-Za-z0-9+/]{53}`)
+// keyText matches a minisign public key at the start of a text.
+var keyText = lazy.Regexp(`^RW[Q-T][A-Za-z0-9+/]{53}`)
 
-// maxKeyRun is the length of base64 text above which it is taken for an asset. Go stores strings without separators,
+// maxKeyRun is the length of base64 text from which it is taken for an asset. Go stores strings without separators,
 // so a key can adjoin other keys and words.
 const maxKeyRun = 400
+
+// keyWindow is how much of a binary is searched at a time.
+const keyWindow = 64 << 10
 
 // examine records in the draft release d the public keys that all its server binaries embed, so that publish can warn
 // if upgraded servers could not verify later releases. servers names those binaries among files. Binaries that cannot
@@ -90,51 +94,61 @@ type foundKeys struct {
 // contains matches by chance, so keysIn also records whether any match is outside such a run.
 func keysIn(file io.Reader) (foundKeys, error) {
 	var keys foundKeys
-	reader := bufio.NewReaderSize(file, 64<<10)
+	reader := bufio.NewReaderSize(file, keyWindow)
 
-	// These describe the current run of base64 text.
-	runLength := 0
-	runHasKey := false
-
-	for {
-		// A failed read yields the byte 0, which ends the last run. So err is handled only at the end of the loop.
-		c, err := reader.ReadByte()
-		runLength++
-
-		if c == 'R' { // the first letter of every key
-			if id, ok := peekKey(reader); ok {
-				keys.ids = append(keys.ids, id)
-				runHasKey = true
-			}
-		}
-		if !inBase64Text(c) { // the run has ended
-			if runHasKey && runLength <= maxKeyRun { // too short to be an asset
-				keys.outsideAssets = true
-			}
-			runLength = 0
-			runHasKey = false
-		}
-
+	// The windows overlap, so that each position is searched in one that has maxKeyRun bytes on either side of it.
+	for from := 0; ; from = maxKeyRun {
+		window, err := reader.Peek(keyWindow)
 		if err == io.EOF {
+			keys.search(window, from, len(window))
 			return keys, nil
 		}
 		if err != nil {
 			return keys, err
 		}
+
+		keys.search(window, from, keyWindow-maxKeyRun)
+		_, _ = reader.Discard(keyWindow - 2*maxKeyRun) // cannot fail after Peek
 	}
 }
 
-// peekKey returns the ID of the public key whose first letter, R, was just read from reader, if there is one.
-func peekKey(reader *bufio.Reader) (id string, ok bool) {
-	tail, _ := reader.Peek(55)
-	if !keyTail().Match(tail) {
-		return "", false
+// search adds the keys that begin between the offsets from and to of window.
+func (k *foundKeys) search(window []byte, from, to int) {
+	for at := from; ; at++ {
+		skipped := bytes.Index(window[at:], []byte("RW"))
+		at += skipped
+		if skipped < 0 || at >= to {
+			return
+		}
+
+		text := keyText().Find(window[at:])
+		if text == nil {
+			continue
+		}
+		key, err := archive.ParsePublicKey(string(text))
+		if err != nil {
+			continue
+		}
+
+		k.ids = append(k.ids, key.ID())
+		if !inAsset(window, at) {
+			k.outsideAssets = true
+		}
 	}
-	key, err := archive.ParsePublicKey("R" + string(tail))
-	if err != nil {
-		return "", false
+}
+
+// inAsset reports whether the run of base64 text around the offset at of window has at least maxKeyRun bytes.
+func inAsset(window []byte, at int) bool {
+	start := at
+	for start > 0 && at-start < maxKeyRun && inBase64Text(window[start-1]) {
+		start--
 	}
-	return key.ID(), true
+
+	end := at
+	for end < len(window) && end-start < maxKeyRun && inBase64Text(window[end]) {
+		end++
+	}
+	return end-start >= maxKeyRun
 }
 
 // inBase64Text reports whether c can occur in base64 text, which may be wrapped or escaped.
