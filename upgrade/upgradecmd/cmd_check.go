@@ -113,7 +113,7 @@ func requestReport[T any](ctx context.Context, s *session, args []string, doing 
 		}
 	} else {
 		var upload *archiveFile
-		upload, c, before, err = s.openUpload(ctx, args[0])
+		upload, c, before, err = s.openUpload(ctx, args[0], s.openHead)
 		if err != nil {
 			return report, next, err
 		}

@@ -36,7 +36,7 @@ func runStage(ctx context.Context, s *session, args []string) error {
 	if len(args) != 1 {
 		return usagef("give one FILE to stage")
 	}
-	file, c, before, err := s.openUpload(ctx, args[0])
+	file, c, before, err := s.openUpload(ctx, args[0], s.openArchive)
 	if err != nil {
 		return err
 	}
@@ -68,11 +68,12 @@ func nextAfterStage(v term.View, before *api.Status, staged api.Staged) []string
 }
 
 // openUpload opens the archive to upload, connects, and returns the archive, the client and the current status.
-func (s *session) openUpload(ctx context.Context, name string) (*archiveFile, client, api.Status, error) {
-	// openArchive calls admit with the file's size. That call connects, and stores its results in server.
+func (s *session) openUpload(ctx context.Context, name string,
+	open archiveOpener) (*archiveFile, client, api.Status, error) {
+	// open calls admit with the file's size. That call connects, and stores its results in server.
 	server := &uploadServer{s: s}
 	admit := func(size int64) error { return server.admit(ctx, size) }
-	opened, fileErr := s.openArchive(ctx, name, admit)
+	opened, fileErr := open(ctx, name, admit)
 	c := server.c
 	before := server.status
 	serverErr := server.err

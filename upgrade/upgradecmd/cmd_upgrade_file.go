@@ -22,7 +22,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		return usagef("one FILE at a time, and flags go after it")
 	}
 
-	file, c, before, err := s.openUpload(ctx, args[0])
+	file, c, before, err := s.openUpload(ctx, args[0], s.openArchive)
 	if err != nil {
 		return err
 	}

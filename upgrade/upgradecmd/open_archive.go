@@ -18,29 +18,47 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// An archiveFile is an archive on this machine: open, scanned and hashed.
+// An archiveFile is an archive on this machine that an archiveOpener has opened.
 type archiveFile struct {
 	*release.Archive
 	name     string // as it was given
 	replaces string // ID of the staged, unstarted run that this archive replaces
 }
 
-// openArchive opens, scans and hashes the archive name, so that an invalid file is never uploaded. admit, if not nil,
-// may refuse the file by its size before it is read.
+// An archiveOpener opens the archive name. admit, if not nil, may refuse the file by its size before it is read.
+type archiveOpener func(ctx context.Context, name string, admit func(size int64) error) (*release.Archive, error)
+
+// openArchive is an archiveOpener that scans and hashes the archive, so that an invalid file is never uploaded.
 func (s *session) openArchive(ctx context.Context, name string,
+	admit func(size int64) error) (*release.Archive, error) {
+	file, err := s.openHead(ctx, name, admit)
+	if err != nil {
+		return nil, err
+	}
+
+	hash := sha256.New()
+	if _, err := io.Copy(cli.ContextWriter{Ctx: ctx, W: hash}, io.NewSectionReader(file, 0, file.Size)); err != nil {
+		file.Close()
+		return nil, fmt.Errorf("read the archive %s: %w", shownName(name), err)
+	}
+	file.Digest = archive.Digest("sha256:" + hex.EncodeToString(hash.Sum(nil)))
+	return file, nil
+}
+
+// openHead is an archiveOpener that only scans the archive. It leaves the digest empty, which would take a read of the
+// whole file.
+func (s *session) openHead(ctx context.Context, name string,
 	admit func(size int64) error) (_ *release.Archive, err error) {
 	s.onInterrupt("Nothing was changed.")
 
 	// A URL or standard input is copied to a temporary file first.
 	path := name
-	shown := name
 	if cli.IsStream(name) {
 		path, err = s.spool(ctx, name, admit)
 		if err != nil {
 			return nil, err
 		}
 		defer os.Remove(path) // the open file stays readable
-		shown = withoutURLCredentials(name)
 	}
 
 	file, err := os.Open(path)
@@ -58,12 +76,20 @@ func (s *session) openArchive(ctx context.Context, name string,
 		return nil, err
 	}
 
-	s.reporter.Doing("reading " + term.Clean(filepath.Base(shown)))
-	scanned, err := scanArchive(ctx, file, size)
+	s.reporter.Doing("reading " + term.Clean(filepath.Base(shownName(name))))
+	head, err := archive.ReadHead(file, size)
 	if err != nil {
-		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
+		return nil, fmt.Errorf("read the archive %s: %w", shownName(name), err)
 	}
-	return scanned, nil
+	return &release.Archive{File: file, Size: size, Head: head}, nil
+}
+
+// shownName returns the name of an archive as messages show it.
+func shownName(name string) string {
+	if cli.IsStream(name) {
+		return withoutURLCredentials(name)
+	}
+	return name
 }
 
 // withoutURLCredentials hides the user of url and removes its query, because both may hold credentials.
@@ -88,19 +114,4 @@ func admittedArchiveSize(file *os.File, name string, admit func(size int64) erro
 		}
 	}
 	return info.Size(), nil
-}
-
-// scanArchive reads the head of the archive in file, and computes its digest.
-func scanArchive(ctx context.Context, file *os.File, size int64) (*release.Archive, error) {
-	head, err := archive.ReadHead(file, size)
-	if err != nil {
-		return nil, err
-	}
-
-	hash := sha256.New()
-	if _, err := io.Copy(cli.ContextWriter{Ctx: ctx, W: hash}, io.NewSectionReader(file, 0, size)); err != nil {
-		return nil, err
-	}
-	digest := archive.Digest("sha256:" + hex.EncodeToString(hash.Sum(nil)))
-	return &release.Archive{File: file, Size: size, Head: head, Digest: digest}, nil
 }

@@ -45,11 +45,11 @@ func (s *Session) serverNames(product string) []string {
 	return []string{product, own}
 }
 
-// An Archive is an open local archive that has been scanned and hashed.
+// An Archive is an open local archive that has been scanned.
 type Archive struct {
 	*os.File
 	Size   int64
-	Digest archive.Digest
+	Digest archive.Digest // empty if the command needs only the head
 	Head   archive.Head
 }
 
