@@ -1,6 +1,7 @@
 package datafiles
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -67,14 +68,25 @@ func createAtomically(path string, create func(next string) error) error {
 }
 
 // copyDir durably copies the data directory from to the new directory to, without the excluded paths.
-func (l layout) copyDir(to, from string) error {
+func (l layout) copyDir(to, from string) (err error) {
+	syncs := newSyncGroup()
+	defer func() { err = cmp.Or(err, syncs.wait()) }()
+
 	var dirs []entry
-	err := l.walk(from, func(rest string, info fs.FileInfo) error {
-		if !info.IsDir() {
-			return copyEntry(to+rest, from+rest, info, l.progress)
+	err = l.walk(from, func(rest string, info fs.FileInfo) error {
+		if info.IsDir() {
+			dirs = append(dirs, entry{rest, info})
+			return os.Mkdir(to+rest, 0o700)
 		}
-		dirs = append(dirs, entry{rest, info})
-		return os.Mkdir(to+rest, 0o700)
+		if info.Mode()&fs.ModeSymlink != 0 {
+			return copySymlink(to+rest, from+rest)
+		}
+
+		out, err := copyUnsynced(to+rest, from+rest, info, l.progress)
+		if err != nil {
+			return err
+		}
+		return syncs.start(func() error { return syncAndClose(out) })
 	})
 	if err != nil {
 		return err
@@ -82,7 +94,10 @@ func (l layout) copyDir(to, from string) error {
 
 	// Directories come last, because creating their entries changes their times and needs write permission.
 	for _, dir := range slices.Backward(dirs) {
-		if err := errors.Join(copyMetadata(to+dir.rest, dir.info), durable.SyncDir(to+dir.rest)); err != nil {
+		if err := copyMetadata(to+dir.rest, dir.info); err != nil {
+			return err
+		}
+		if err := syncs.start(func() error { return durable.SyncDir(to + dir.rest) }); err != nil {
 			return err
 		}
 	}
@@ -100,8 +115,15 @@ func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 	if info.Mode()&fs.ModeSymlink != 0 {
 		return copySymlink(to, from)
 	}
-	return copyRegularFile(to, from, info, progress)
+
+	out, err := copyUnsynced(to, from, info, progress)
+	if err != nil {
+		return err
+	}
+	return syncAndClose(out)
 }
+
+func syncAndClose(f *os.File) error { return errors.Join(f.Sync(), f.Close()) }
 
 // copySymlink creates a symbolic link at to with the same target as the link from, replacing any file there.
 func copySymlink(to, from string) error {
@@ -113,12 +135,13 @@ func copySymlink(to, from string) error {
 	return os.Symlink(target, to)
 }
 
-// copyRegularFile durably copies the file from, described by info, overwriting any file at to. It ignores a failure to
-// set the metadata of an existing file, which another user may own.
-func copyRegularFile(to, from string, info fs.FileInfo, progress func()) error {
+// copyUnsynced copies the regular file from, described by info, overwriting any file at to. It returns the copy, which
+// the caller must sync and close. It ignores a failure to set the metadata of an existing file, which another user may
+// own.
+func copyUnsynced(to, from string, info fs.FileInfo, progress func()) (*os.File, error) {
 	in, err := os.Open(from)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer in.Close()
 
@@ -128,7 +151,7 @@ func copyRegularFile(to, from string, info fs.FileInfo, progress func()) error {
 	existed := exists(to)
 	out, err := durable.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	err = copyBytes(out, in, info.Size(), progress)
@@ -139,7 +162,10 @@ func copyRegularFile(to, from string, info fs.FileInfo, progress func()) error {
 		}
 	}
 	progress()
-	return errors.Join(err, out.Sync(), out.Close())
+	if err != nil {
+		return nil, errors.Join(err, out.Close())
+	}
+	return out, nil
 }
 
 // copyMetadata gives path the permissions and modification time in info and, if the process is root, the owner.

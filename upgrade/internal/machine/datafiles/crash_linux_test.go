@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
@@ -135,6 +136,39 @@ func TestRestoreSurvivesKills(t *testing.T) {
 			if err == nil {
 				break
 			}
+		}
+	}
+}
+
+// The entries of a directory are synced in the background, but the copy gets its name only if each sync has succeeded.
+func TestCopyOfDirectoryNeedsEverySync(t *testing.T) {
+	const variable = "LEADERLAST_COPY"
+	if dir := os.Getenv(variable); dir != "" {
+		err := in(dir, "2").Prepare(Start{UpgradedFrom: "1", Progress: func() {}})
+		if !errors.Is(err, ErrNoCopy) || !errors.Is(err, syscall.EIO) {
+			t.Errorf("Prepare returns %v", err)
+		}
+		return
+	}
+
+	strace := hosttest.Tool(t, "strace")
+	for _, failing := range []string{"", "a", "sub", "sub/b"} {
+		dir := t.TempDir()
+		hosttest.WriteFile(t, dir, "kv/a", "first")
+		hosttest.WriteFile(t, dir, "kv/sub/b", "second")
+		copied := filepath.Join(dir, "kv.copy.1")
+
+		cmd := exec.Command(strace, "-f", "-o", os.DevNull, "-P", filepath.Join(copied+unfinishedSuffix, failing),
+			"-e", "inject=fsync:error=EIO", os.Args[0], "-test.run", "^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), variable+"="+dir)
+		out, err := cmd.CombinedOutput()
+		hosttest.Needs(t, !strings.Contains(string(out), "ptrace"), "the right to trace")
+
+		if err != nil {
+			t.Errorf("after a failed sync of %q: %v\n%s", failing, err, out)
+		}
+		if exists(copied) || exists(copied+unfinishedSuffix) {
+			t.Errorf("a copy remains after a failed sync of %q", failing)
 		}
 	}
 }
