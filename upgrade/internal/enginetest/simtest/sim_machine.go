@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
+	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
 // versions lists the versions of the simulated server, oldest first.
@@ -73,9 +74,9 @@ type process struct {
 	drained             int
 	rollingBack         bool // it is rolling back locally
 
-	readyAt    time.Time     // the start of its current period of readiness, or zero
-	longest    time.Duration // its longest earlier period of readiness
-	everSynced bool
+	readyAt  time.Time     // the start of its current period of readiness, or zero
+	longest  time.Duration // its longest earlier period of readiness
+	syncedAt time.Time     // when a Sync last succeeded, or zero
 
 	started       *upgrade.Started
 	terminating   bool                        // it was asked to stop
@@ -109,7 +110,10 @@ func (m *machine) leftovers() []string {
 		case "kvd", ".kvd.previous", ".kvd.upgrade.json":
 		case ".kvd.upgrade.json.spare": // stays until the observation ends
 		default:
-			left = append(left, e.Name())
+			// The last good release stays a rollback target until a later one has passed its observation.
+			if !strings.HasPrefix(e.Name(), ".kvd.kept."+decide.LastGood(&m.w.run)+"@") {
+				left = append(left, e.Name())
+			}
 		}
 	}
 	for _, open := range []string{"claimed", "replacing"} {

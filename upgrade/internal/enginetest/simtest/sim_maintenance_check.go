@@ -159,7 +159,7 @@ func (w *world) checkAcceptedRestart(p *process, r *tracking.Restart, now runsta
 	switch {
 	case p.m.name != r.Turn.Member || p.boot == r.Turn.OldBoot:
 		w.violate("M3: %s accepts %s, and is not its new process", p.name, r.Turn.Member)
-	case !p.everSynced || p.longestReady() < minHealthy:
+	case p.syncedAt.IsZero() || p.longestReady() < minHealthy:
 		w.violate("M3: %s is accepted, and was ready for %v", p.name, p.longestReady())
 	case p.failsRequests && p.m.badPatch:
 		w.violate("M7: %s is accepted, and only fails its requests", p.name)

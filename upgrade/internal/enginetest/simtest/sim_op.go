@@ -25,6 +25,8 @@ type op struct {
 	delayChosen bool    // notBefore has been set
 	scripted    verdict // the verdict that a scenario demands, unless it is pass
 	grant       chan verdict
+
+	overtaken bool // it is a wait that returns at once, because the record has changed already
 }
 
 // caller is the context key for op.who.

@@ -73,7 +73,7 @@ func (w *world) checkAccepted(t tracking.Turn) {
 		switch {
 		case p.digest != t.Digest || p.boot == t.OldBoot:
 			w.violate("7: %s is accepted, and its process runs %s", t.Member, p.version)
-		case !p.everSynced:
+		case p.syncedAt.IsZero():
 			w.violate("7: %s is accepted, and has never caught up", t.Member)
 		case w.networkReliable() && !w.acceptsUnready() && p.longestReady() < w.plan.Rules.MinHealthy-3*time.Second:
 			w.violate("7: %s is accepted, and was ready for %v", t.Member, p.longestReady())

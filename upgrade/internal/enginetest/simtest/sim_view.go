@@ -63,7 +63,7 @@ func (w *world) checkClients(o *op) {
 		w.seen[stepsDownDrained]++ // a binary that has failed as the leader does not wait for its control loop
 	case o.what == "transfer" || o.what == "discard":
 		w.violate("17: %s keeps its clients out at %s", p.name, o)
-	case o.what == "wait" && o.who == "" && !p.mayStayDrained():
+	case o.what == "wait" && o.who == "" && !o.overtaken && !p.mayStayDrained():
 		w.violate("17: %s keeps its clients out and rests: %s", p.name, describeWaiting(p.own.run))
 	}
 }

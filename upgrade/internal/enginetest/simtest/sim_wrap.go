@@ -122,7 +122,8 @@ func (s store) Swap(ctx context.Context, key string, old tracking.Revision, valu
 // Wait lets the simulation schedule both the start of the wait and, if it blocked, its return.
 func (s store) Wait(ctx context.Context, since tracking.Revision) (keys []string, now tracking.Revision, err error) {
 	var begun, ended int // step counts before and after the wait
-	err = s.p.do(ctx, op{what: "wait", soft: true}, func() (err error) {
+	_, current, _ := s.s.Wait(ctx, "")
+	err = s.p.do(ctx, op{what: "wait", soft: true, overtaken: current != since}, func() (err error) {
 		begun = s.p.m.w.stepsDone()
 		keys, now, err = s.s.Wait(ctx, since)
 		ended = s.p.m.w.stepsDone()
@@ -162,13 +163,17 @@ func (m membership) Members(ctx context.Context) (all []cluster.Member, err erro
 // Sync lets the simulation schedule or fail the call. It records the result, to check later that an accepted member had
 // caught up and stayed ready.
 func (m membership) Sync(ctx context.Context) error {
+	began := time.Now()
 	err := m.p.do(ctx, op{what: "sync"}, func() error { return m.c.Sync(ctx) })
 	m.p.m.w.mu.Lock()
 	defer m.p.m.w.mu.Unlock()
-	if err != nil {
+
+	// A call whose message was lost times out late, and says nothing if another has succeeded since.
+	if err == nil {
+		m.p.syncedAt = time.Now()
+	} else if !m.p.syncedAt.After(began) {
 		m.p.notReady()
 	}
-	m.p.everSynced = m.p.everSynced || err == nil
 	return err
 }
 

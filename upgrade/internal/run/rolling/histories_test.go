@@ -81,7 +81,9 @@ func history(t *testing.T, random *rand.Rand) {
 		return f.At(fmt.Sprint("m", 1+random.IntN(3)))
 	}
 	settle := func() {
-		for limit := time.Now().Add(time.Hour); run().Restart.InProgress() || run().Status == tracking.Working; f.Rest() {
+		// A leader with only bad successors waits for MemberTimeout plus BusyTimeout, which is an hour.
+		limit := time.Now().Add(2 * time.Hour)
+		for ; run().Restart.InProgress() || run().Status == tracking.Working; f.Rest() {
 			if time.Now().After(limit) {
 				t.Fatalf("no end: %+v\n%+v", run(), run().Restart)
 			}
