@@ -157,7 +157,7 @@ func appendMemberBriefs(briefs []api.MemberBrief, v *decide.View) []api.MemberBr
 // checks, excuses the members that the rollout can do without, and notes which members a result does not cover.
 func (o *Orchestrator) applyCheckOptions(checks []api.Check, v *decide.View, opt api.CheckOptions) []api.Check {
 	precheck.Skip(checks, opt.Skip)
-	checks = v.ExcuseMembers(checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
+	checks = v.Rules().ExcuseMembers(checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
 
 	if fetchesByWave(v, opt) {
 		noteCheckedByWave(checks)

@@ -90,7 +90,7 @@ func (o *Orchestrator) checkOthersForRetry(ctx context.Context, v *decide.View, 
 		checkedAlready := check.ID == precheck.ServerReady || check.ID == precheck.Journal
 		return upgraded || mayLackArchive || checkedAlready
 	})
-	return v.ExcuseMembers(checks, run.Rules.Rollout)
+	return v.Rules().ExcuseMembers(checks, run.Rules.Rollout)
 }
 
 // skipsFailingMember reports whether this member's checks have a blocking failure, and a fleet's run with these waves
@@ -105,6 +105,6 @@ func skipsFailingMember(v *decide.View, checks []api.Check, waves tracking.Rollo
 		return false // a binary that does not start is always refused
 	}
 
-	excused := v.ExcuseMembers(slices.Clone(checks), waves)
+	excused := v.Rules().ExcuseMembers(slices.Clone(checks), waves)
 	return precheck.Refuse(excused) == nil
 }

@@ -143,7 +143,7 @@ func (o *Orchestrator) checkQuorum(v *decide.View, opt api.CheckOptions) []api.C
 
 	// These are the conditions of Start itself. Another check reports the members that do not answer.
 	request := decide.Launch{StartOptions: StartOptions{AllowOutage: opt.AllowOutage}, Forget: opt.Forget}
-	err := cmp.Or(v.Startable(request), v.WithinMaxDown(rollout.Resolve(opt.Rollout, o.c.Rollout), ""))
+	err := cmp.Or(v.Startable(request), v.Rules().WithinMaxDown(rollout.Resolve(opt.Rollout, o.c.Rollout), ""))
 	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Reason != reasons.MemberUnhealthy {
 		quorum.Result = api.Fail
 		quorum.Title = "No member can restart now."

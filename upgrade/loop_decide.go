@@ -87,12 +87,12 @@ func needsReadyServer(v *decide.View) bool {
 func (o *Orchestrator) askMembers(ctx context.Context, v *decide.View, step decide.Step) decide.Step {
 	// Witnesses must confirm that they are applying the log. A step that needs none still requires that the other
 	// voters are not shutting down.
-	witnesses, transfer := v.Witnesses(step)
+	witnesses, transfer := v.Rules().Witnesses(step)
 	if len(witnesses) > 0 {
 		v.Local.FailedLeaders = o.successor.FailedVersions()
 		o.progress.Confirm(ctx, v, witnesses, o.successor.Question(*v, transfer))
 		step = decide.Next(*v)
-	} else if voters := v.ReliedOn(step); len(voters) > 0 {
+	} else if voters := v.Rules().ReliedOn(step); len(voters) > 0 {
 		o.progress.CountStopping(ctx, v, voters)
 		step = decide.Next(*v)
 	}

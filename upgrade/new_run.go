@@ -37,7 +37,7 @@ func (o *Orchestrator) planNewRun(v *decide.View, run *runstate.Run, release arc
 			Message: fmt.Sprintf("plan %s is out of date; the current plan is %s", request.Plan, plan.ID),
 			Remedy:  "review the current plan and start that one"}
 	}
-	if err := v.WithinMaxDown(plan.Rules.Rollout, request.By); err != nil {
+	if err := v.Rules().WithinMaxDown(plan.Rules.Rollout, request.By); err != nil {
 		return plan, err
 	}
 
@@ -108,7 +108,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v *decide.View,
 
 	run.From = v.UpgradeFrom(run.Archive.Version)
 	if !request.Retry { // a retry keeps the versions that the first attempt has noted
-		run.Ran = v.RanAtStart()
+		run.Ran = v.Rules().RanAtStart()
 		o.noteLastGood(ctx, *v, &run)
 	}
 	return run, release, releaseErr

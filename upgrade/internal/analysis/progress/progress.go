@@ -1,7 +1,7 @@
 // Package progress detects stalled members, which respond but have stopped applying the log.
 //
 // Such a member passes the cluster's health checks, and its last report stays in the record. The coordinator therefore
-// queries it before each step that relies on it; see decide.View.Witnesses. Each member also checks itself during a
+// queries it before each step that relies on it; see decide.Rules.Witnesses. Each member also checks itself during a
 // run. A stalled replica no longer reports changes of the record, so a stalled member polls instead, and can still take
 // its turn.
 package progress
@@ -193,8 +193,8 @@ func isOutdated(report runstate.Report, reply *peer.Reply) bool {
 	return reply.Boot != report.Boot || reply.Standing != decide.StandingIn(report)
 }
 
-// CountStopping marks those of members as down in v that are shutting down. Unlike Confirm, it accepts a member that has
-// stalled or does not respond, because a rollback may be the fix.
+// CountStopping marks those of members as down in v that are shutting down. Unlike Confirm, it accepts a member that
+// has stalled or does not respond, because a rollback may be the fix.
 func (p *Checker) CountStopping(ctx context.Context, v *decide.View, members []cluster.Member) {
 	ctx, cancel := wait.Within(ctx, time.Second)
 	defer cancel()

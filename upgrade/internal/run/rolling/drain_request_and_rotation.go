@@ -66,7 +66,7 @@ func (r *Restarter) Drain(ctx context.Context, id string, opt api.DrainOptions) 
 // reserveDrainedAbsence handles a repeated request to drain member. It returns the run that reserves the member's
 // absence, if the member is out of rotation and the cluster can spare it.
 func (r *Restarter) reserveDrainedAbsence(ctx context.Context, v *decide.View, member string) (*runstate.Run, error) {
-	if witnesses := v.DrainWitnesses(member); len(witnesses) > 0 {
+	if witnesses := v.Rules().DrainWitnesses(member); len(witnesses) > 0 {
 		r.c.Confirm(ctx, v, witnesses)
 	}
 	if err := r.c.Life.ShuttingDown(); err != nil { // ReserveDrain would count this stopping server as up

@@ -20,7 +20,7 @@ func (t Trust) Supplies(v *decide.View, head archive.Head) (*archive.Release, er
 	p.AllowUnsigned = false
 	p.AnyTime = true
 	rel, err := p.CheckHead(head)
-	if err != nil || !v.StoresOnly(rel.Manifest.Version, rel.Manifest.Counter, floor) {
+	if err != nil || !v.Rules().StoresOnly(rel.Manifest.Version, rel.Manifest.Counter, floor) {
 		return nil, nil
 	}
 	p.AnyTime = false

@@ -285,7 +285,7 @@ func (v *View) replacing(version string) bool {
 
 // inUse reports whether a member runs version, or new members of a fleet would install it.
 func (v *View) inUse(version string) bool {
-	if v.Fleet && v.Run.Fleet.Target.Version == version {
+	if v.Rules().isTarget(version) {
 		return true
 	}
 	return v.anyMember(func(id string) bool { return v.RunningVersion(id) == version })

@@ -24,7 +24,7 @@ func (v *View) Committable(own string) (kept string, err error) {
 	// Check each member, and collect the distinct previous versions.
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if v.Fleet && !v.Healthy(id) {
+		if v.Rules().SkipsMembers() && !v.Healthy(id) {
 			continue // the member applies the commit when it returns
 		}
 		if err := v.checkMemberCommittable(id); err != nil {
@@ -41,7 +41,7 @@ func (v *View) Committable(own string) (kept string, err error) {
 	if kept != "" {
 		return kept, nil
 	}
-	if v.Fleet && v.Run.Fleet.Oldest != v.Local.Version {
+	if v.Rules().commitBarsOlder() {
 		return "an older binary", nil // the commit still bars machines that start with an older binary
 	}
 	return "", &api.Refusal{
@@ -123,7 +123,7 @@ func (v *View) checkMemberCommittable(id string) error {
 		return nil
 	}
 	refusal := refuseEarlyCommit(id, fmt.Sprintf("%s runs %s, and %s %s", id, version, v.Self, v.Local.Version))
-	if v.Fleet && v.Run.Fleet.Target.Version != "" {
+	if v.Run.Fleet.Target.Version != "" {
 		refusal.Remedy = "wait until the outdated member has caught up, " +
 			"or stop it if the status shows that it cannot; then commit"
 	}
@@ -172,11 +172,7 @@ func (v *View) mustFinalize() bool {
 	if v.Local.Restart.DrainedFor != "" {
 		return false
 	}
-	// A member of a fleet may have started with any version.
-	if v.Fleet && v.Local.Version != commonVersion(&v.Run) {
-		return false
-	}
-	return true
+	return v.Rules().runsCommittedVersion()
 }
 
 // CommitKey returns a string that identifies the operator's commit in r, or "" if there is none. A member remembers the
@@ -186,4 +182,11 @@ func CommitKey(r *runstate.Run) string {
 		return ""
 	}
 	return r.ID + " " + r.Committed.Format(time.RFC3339Nano)
+}
+
+// NoteCommit records an operator's commit of version in run: the version is no longer rejected, and in a fleet no older
+// binary may use the shared data again.
+func (v View) NoteCommit(run *runstate.Run, version string) {
+	clearRejection(run, version)
+	v.Rules().barOlder(run, version)
 }

@@ -31,7 +31,7 @@ func (v View) Coordinate() Step {
 	}
 
 	if v.Run.Status == tracking.Staging {
-		return v.coordinateStaging()
+		return v.Rules().coordinateStaging()
 	}
 	if v.Plan.Run == "" {
 		return Step{Do: ActWritePlan}
@@ -121,12 +121,12 @@ func (v *View) runWaitsForRestart() bool {
 func (v *View) grantOrAwaitTurns() Step {
 	mayGrant := v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == ""
 	if mayGrant && len(v.Run.Turns) == 0 {
-		return v.grant() // may also end the run, or return a time to wait
+		return v.Rules().grant() // may also end the run, or return a time to wait
 	}
 
 	// Active turns can be joined by another if the wave has room.
 	if mayGrant && v.waveCapacity() > 0 {
-		if step := v.grant(); step.Do != ActNothing {
+		if step := v.Rules().grant(); step.Do != ActNothing {
 			return step
 		}
 	}

@@ -179,7 +179,7 @@ func (v *View) minHealthyDeadline(id string) time.Duration {
 	// The time has passed. In a fleet, or if the member prolongs its trial, the turn now waits for the member's report.
 	rejoin := v.Reports[id].Rejoin
 	prolonged := rejoin != nil && rejoin.Soaking
-	if v.Fleet || prolonged {
+	if v.Rules().changesArriveLate() || prolonged {
 		return 0
 	}
 	return overdueWait

@@ -49,12 +49,7 @@ func (v View) nextInRun() Step {
 		}
 	}
 
-	var step Step
-	if v.Fleet {
-		step = v.nextInFleet(v.nextByRole)
-	} else {
-		step = v.nextByRole()
-	}
+	step := v.Rules().nextStep()
 
 	// A trial without a verdict needs further health checks.
 	if trial != nil && step.Do == ActNothing {

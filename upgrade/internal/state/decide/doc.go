@@ -41,8 +41,9 @@
 //  9. Any process may crash between any two steps. Its successor continues from the record and the journal.
 //  10. Timeouts use one process's monotonic clock, and exclude time in which the record was unreadable.
 //
-// A fleet has a minimum of serving members instead of a quorum, and skips members instead of waiting for them: see
-// fleet_turns.go and fleet_skip.go. model_test.go lists the exact properties that the exhaustive search verifies.
+// A fleet has a minimum of serving members instead of a quorum, and skips members instead of waiting for them. [Rules]
+// lists every question that the two answer differently. model_test.go lists the exact properties that the exhaustive
+// search verifies.
 //
 // # Reading order
 //
@@ -52,7 +53,8 @@
 //	view.go, local.go, step.go  its input and output
 //	member.go, member_turn.go   the steps of a member, outside its turn and within it
 //	coordinate*.go              the steps of the coordinator: for the run, for a turn, for staging
-//	who_goes_next.go            which member goes next; the leader goes last
+//	rules.go                    what differs between a quorum and a fleet; quorum_*.go and fleet_*.go answer it
+//	quorum_turns.go             which member goes next; the leader goes last
 //	gates.go, how_many_down.go  when a member may restart
 //	health_gate.go              when a restarted member is accepted
 //	leader_*.go                 the leader's turn
@@ -60,14 +62,14 @@
 // Each remaining file adds one topic, and documents its own rules:
 //
 //	may_run_start.go, run_finish.go    starting and finishing a run
-//	wait_for_checks.go                 waiting for the members' checks
+//	wait_for_checks.go                 members whose checks fail
 //	participants.go                    members that join or leave
 //	exclude_members.go                 members that an operator excludes
 //	timers.go, polling.go              timeouts, how often members read the record
 //	turn_timeout.go                    turns that run out of time, or whose member is unreachable
 //	zones.go                           one zone at a time
 //	waves.go, tolerated_failures.go    concurrent turns, tolerated failures
-//	confirm_progress.go                members that must confirm that they apply the log
+//	confirm_progress.go                members that have stopped applying the log
 //	canary_verdicts.go, second_turn.go, alarm.go, undone_after_acceptance.go
 //	                                   canary analysis, failures after acceptance
 //	alarm_pauses_run.go, alarm_ends.go, alarm_of_earlier_release.go
@@ -79,7 +81,7 @@
 //	rollback_*.go, version_history.go  rollback targets, queued and observed rollbacks
 //	commit.go                          deleting the previous binaries
 //	wait_for_committed_hook.go         waiting for the Committed hook
-//	fleet*.go, restart*.go, drain*.go  fleets, rolling restarts, drains
+//	restart*.go, drain*.go             rolling restarts, drains
 //	library_version.go                 members whose library is too old
 //
 // Packages statusof, planning and forecast describe a View for operators.

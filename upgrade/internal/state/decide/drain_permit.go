@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -37,14 +36,8 @@ func (v View) BeginDrain(drain tracking.Restart, follows string) (*runstate.Run,
 	}
 
 	member := situation.DrainedMember(&drain)
-	if v.Standalone() && !v.Fleet && !drain.Rules.AllowOutage {
-		return nil, &api.Refusal{
-			Kind:    api.NotReady,
-			Reason:  reasons.QuorumAtRisk,
-			Member:  member,
-			Message: "this is a standalone server, so nothing serves its clients while it is stopped",
-			Remedy:  "allow the outage (--allow-outage) if your clients can wait",
-		}
+	if err := v.Rules().checkDrain(&drain); err != nil {
+		return nil, err
 	}
 
 	if v.rollbackPrecedesNextDrain() {
@@ -144,7 +137,7 @@ func (v *View) AsDrainRefusal(err error) error {
 	case reasons.QuorumAtRisk:
 		// Waiting helps only if the cluster can spare a member once those that are down have returned.
 		down := v.UnhealthyExcept(v.Self)
-		if len(down) > 0 && len(v.Indispensable()) == 0 {
+		if len(down) > 0 && len(v.Rules().Indispensable()) == 0 {
 			return drainPending(down[0], refusal.Message+"; no answer from "+NameMembers(down))
 		}
 	}
@@ -165,9 +158,7 @@ func drainPending(cause, message string) error {
 
 // drainGate returns a refusal unless the others can spare member.
 func (v *View) drainGate(member string) error {
-	// Outside fleets, the member is asked directly instead, because a membership may take its health from the route
-	// that the drain fails.
-	if v.Fleet && !v.Healthy(member) {
+	if v.Rules().isDownForDrain(member) {
 		return drainPending(member, member+" does not answer")
 	}
 	if v.Leader() == "" {
@@ -186,16 +177,6 @@ func pendingOn(w *tracking.Waiting) error {
 		return drainPending(w.Because[0], w.Message)
 	}
 	return drainPending(w.Member, w.Message)
-}
-
-// DrainWitnesses returns the members that must confirm their progress before the absence of member is reserved: the
-// other voters, and member itself. It returns nil unless that member is drained.
-func (v *View) DrainWitnesses(member string) []cluster.Member {
-	if v.Fleet || !situation.OutOfRotation(v.Run.Restart, member) {
-		return nil
-	}
-	const reliesOnVoters = true
-	return v.ableWitnesses(&v.Run, []string{member}, reliesOnVoters)
 }
 
 // ReserveDrain returns the run in which the absence of member, whose drain is in progress, is reserved. It returns nil
@@ -255,11 +236,8 @@ func DrainBegun(member string) error { return drainPending(member, member+" is l
 
 // currentBoot returns the ID of the process that member runs now, or "" if it has not just confirmed that.
 func (v *View) currentBoot(member string) string {
-	switch {
-	case member == v.Self:
+	if member == v.Self {
 		return v.Boot
-	case v.Fleet:
-		return v.Reports[member].Boot
 	}
-	return v.Local.Replies[member].Boot
+	return v.Rules().confirmedBoot(member)
 }

@@ -26,10 +26,7 @@ func (v *View) Drift(id string) (expected string) {
 		return ""
 	}
 
-	// Do not ask an operator to install a rejected release.
-	if v.Fleet && v.IsRejected(expected) {
-		expected = v.latestUsableTarget()
-	}
+	expected = v.Rules().versionToExpect(expected)
 	if running == expected {
 		return ""
 	}

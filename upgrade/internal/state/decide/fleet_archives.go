@@ -55,8 +55,8 @@ func (v *View) awaitsRollbackFetch(id string) bool {
 // StoresOnly reports whether an uploaded archive of version should only be put in the fleet's store, for members that
 // catch up or roll back, rather than staged for an upgrade. counter is its release number, and ownFloor the lowest one
 // that the local member accepts.
-func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
-	if !v.Fleet || UnderWay(&v.Run) || v.Run.GoesBack() {
+func (v fleetRules) StoresOnly(version string, counter, ownFloor uint64) bool {
+	if UnderWay(&v.Run) || v.Run.GoesBack() {
 		return false
 	}
 

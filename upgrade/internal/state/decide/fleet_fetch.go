@@ -30,7 +30,7 @@ const (
 // installed yet.
 func (v *View) FetchesByWave() bool {
 	run := &v.Run
-	if !v.Fleet || run.Fetch.Of == "" {
+	if run.Fetch.Of == "" {
 		return false
 	}
 	return UnderWay(run) || run.Status == tracking.Failed
@@ -167,7 +167,7 @@ func (v *View) doneFetching(id string) bool {
 
 // grantFetched grants turns to members that have downloaded and checked the release. due lists them, with the leader
 // last if it is among them. done and all count the finished members and all participants.
-func (v *View) grantFetched(due []string, done, all int) Step {
+func (v fleetRules) grantFetched(due []string, done, all int) Step {
 	// Use due as it is if all members fetched up front, or if the leader is due.
 	if !v.FetchesByWave() || v.IsLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
@@ -182,7 +182,7 @@ func (v *View) grantFetched(due []string, done, all int) Step {
 
 // readyInPlannedOrder returns those of followers, which are in their planned order, that have checked the release and
 // may take a turn without departing far from that order.
-func (v *View) readyInPlannedOrder(followers []string) []string {
+func (v fleetRules) readyInPlannedOrder(followers []string) []string {
 	window := v.fetchWindow()
 
 	var ready, fetching []string
@@ -287,34 +287,4 @@ func (t *Timers) timeAdmitted(now time.Time, v *View) {
 			t.waits.track(now, id, duringDownload)
 		}
 	}
-}
-
-// stagedInFleet reports whether enough fleet members have the archive. The rest keep fetching it.
-func (v *View) stagedInFleet() bool {
-	answering, holding := v.countHolders()
-	if holding == 0 {
-		return false
-	}
-	if holding == answering {
-		return true
-	}
-
-	// Half of them are enough if no other has obtained it for a while.
-	return 2*holding >= answering && v.Local.WaitedFor[""] >= SkipTimeout
-}
-
-// countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.
-// A fleet uses the counts to decide when the release has been distributed widely enough.
-func (v *View) countHolders() (answering, holding int) {
-	for _, id := range v.HealthyIDs() {
-		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {
-			continue
-		}
-
-		answering++
-		if v.Holds(v.Reports[id]) {
-			holding++
-		}
-	}
-	return answering, holding
 }

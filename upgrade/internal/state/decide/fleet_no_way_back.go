@@ -11,12 +11,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// ShareIrreversible returns the step that announces to the fleet that versions older than the local one cannot read the
-// shared data. It returns the zero Step if that limit is already recorded, is covered by a permanent one, or was
-// retracted.
+// ShareIrreversible returns the step with which a fleet member announces that versions older than the local one cannot
+// read the shared data. It returns the zero Step if that limit is already recorded, is covered by a permanent one, or
+// was retracted.
 func (v *View) ShareIrreversible() Step {
 	running := v.Local.Version
-	if !v.Fleet || v.retraction(running) != nil {
+	if v.retraction(running) != nil {
 		return Step{}
 	}
 
@@ -63,14 +63,8 @@ func (v *View) limitHistory() []string {
 	return slices.Clone(history)
 }
 
-// NoteCommit records an operator's commit of version in run: the version is no longer rejected, and in a fleet no older
-// binary may use the shared data again.
-func (v View) NoteCommit(run *runstate.Run, version string) {
-	clearRejection(run, version)
-	if !v.Fleet {
-		return
-	}
-
+// barOlder makes version the minimum for the shared data.
+func (v fleetRules) barOlder(run *runstate.Run, version string) {
 	// A commit ends the bake time, and leaves no version to roll back to.
 	fleet := &run.Fleet
 	fleet.Before = runstate.Archive{}
@@ -89,7 +83,7 @@ func (v View) NoteCommit(run *runstate.Run, version string) {
 // commitBelowMinimum records in fleet the commit of version, although a newer release has already raised the minimum
 // version above it. An operator can still retract that minimum, but no further than to version, which therefore becomes
 // the first, permanent entry in the history of minimums.
-func (v *View) commitBelowMinimum(fleet *runstate.FleetState, version string) {
+func (v fleetRules) commitBelowMinimum(fleet *runstate.FleetState, version string) {
 	history := v.limitHistory()
 	if v.precedes(version, history[0]) {
 		return // the permanent limit is higher already
@@ -166,7 +160,7 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*runstat
 	if version != v.Run.Fleet.Oldest && v.retraction(version) != nil {
 		return nil, nil
 	}
-	if err := v.checkRetractable(version); err != nil {
+	if err := v.Rules().checkRetractable(version); err != nil {
 		return nil, err
 	}
 
@@ -181,7 +175,7 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*runstat
 	v.retractMinimum(fleet, runstate.Retraction{Version: version, By: by, At: v.Now})
 
 	// The release counts as rolled back.
-	if before := v.ranBefore(version); before != "" && before != version {
+	if before := v.Rules().ranBefore(version); before != "" && before != version {
 		rolledBack := runstate.Outcome{Version: version, At: v.Now, BackTo: before}
 		fleet.Outcomes = withOutcome(Outcomes(&run), rolledBack)
 	}
@@ -208,15 +202,12 @@ func (v *View) retractMinimum(fleet *runstate.FleetState, retraction runstate.Re
 }
 
 // checkRetractable returns a refusal unless an operator may retract the NoWayBack of version.
-func (v *View) checkRetractable(version string) error {
+func (v fleetRules) checkRetractable(version string) error {
 	minimum := v.Run.Fleet.Oldest
 	serving := v.upToDateMember()
 
 	refusal := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable}
 	switch {
-	case !v.Fleet:
-		refusal.Message = "this server is not in a fleet, so NoWayBack applies only to its own data"
-		refusal.Remedy = "install a fixed release"
 	case minimum == "":
 		refusal.Message = "no release has called NoWayBack in this fleet"
 		refusal.Remedy = "look at the status"

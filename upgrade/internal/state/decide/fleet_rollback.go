@@ -45,9 +45,9 @@ func (v *View) latestUsableTarget() string {
 
 // ranBefore returns the version that a fleet ran before the upgrade to release began, which a rollback of release
 // restores. It skips versions that were rolled back or that a commit has ruled out, and returns "" if none is left.
-func (v *View) ranBefore(release string) string {
+func (v fleetRules) ranBefore(release string) string {
 	// All members may have run a version other than the fleet's target, for example from new images.
-	if v.Fleet && release != v.Run.Fleet.Target.Version {
+	if release != v.Run.Fleet.Target.Version {
 		ranOnAll := Before(v.Run.Ran, release)
 		if ranOnAll != "" && v.usable(ranOnAll) {
 			return ranOnAll
@@ -56,13 +56,8 @@ func (v *View) ranBefore(release string) string {
 	return v.latestUsableTarget()
 }
 
-// RanAtStart returns the history of versions that ran on all members (Run.Ran) for an upgrade that begins now. In a
-// fleet, the version that all members run now is appended, so that a rollback returns to it.
-func (v *View) RanAtStart() []string {
-	if !v.Fleet {
-		return v.Run.Ran
-	}
-
+// RanAtStart appends the version that all members run now, so that a rollback returns to it.
+func (v fleetRules) RanAtStart() []string {
 	// Members that have missed their heartbeats do not count, since they may be replaced machines.
 	current := v.sharedVersion(v.reportingIDs())
 
@@ -106,7 +101,7 @@ func (v *View) aheadOfTarget() (release, before string) {
 	}
 
 	if unfinished := v.unfinishedReleaseInUse(target); unfinished != "" {
-		return unfinished, v.ranBefore(unfinished)
+		return unfinished, v.Rules().ranBefore(unfinished)
 	}
 	release, before = v.newestBeyondTarget(target)
 
@@ -218,31 +213,4 @@ func (v *View) previousVersion(id string) string {
 		return v.Local.Previous
 	}
 	return v.Reports[id].Previous
-}
-
-// unattended reports whether the requester name by identifies a fleet's automatic rollback during the bake time. No
-// operator is present to relax the limits of such a rollback.
-func (v *View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
-
-// exemptFromMaxDown returns how many unreachable members do not count toward Rollout.MaxDown: the one that vanished in
-// its rollback turn and, in an automatic rollback during the bake time, those that have had no turn.
-func (v *View) exemptFromMaxDown() int {
-	unattended := v.unattended(v.Run.By)
-	vanished := v.CurrentWave().Lost
-
-	exempt := 0
-	for _, id := range v.outage().order {
-		if v.Healthy(id) || v.Run.Turn(id) != nil {
-			continue
-		}
-
-		hadNoTurn := v.TurnResult(id) == nil && v.ToleratedFailure(id) == nil
-		switch {
-		case id == vanished:
-			exempt++
-		case unattended && hadNoTurn:
-			exempt++
-		}
-	}
-	return exempt
 }

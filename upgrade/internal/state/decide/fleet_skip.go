@@ -50,7 +50,7 @@ func (v *View) isStranded(id string) bool {
 
 // cannotHold returns why a member refuses the staged release or has no space for it. It returns nil if the member has
 // the release, or may still obtain it. It reads Report.Lacks, in which a member explains why it has no copy.
-func (v *View) cannotHold(id string) *runstate.Lack {
+func (v fleetRules) cannotHold(id string) *runstate.Lack {
 	lack := v.Reports[id].Lacks
 	if lack == nil || lack.Run != v.Run.ID {
 		return nil
@@ -63,39 +63,9 @@ func (v *View) cannotHold(id string) *runstate.Lack {
 	return nil
 }
 
-// refusedByFleet checks whether most of a fleet's ready, up-to-date members refuse the release or have no space for it.
-// If so, it returns one of them. Otherwise it returns "".
-func (v *View) refusedByFleet() string {
-	if !v.Fleet {
-		return ""
-	}
-
-	counted := 0
-	var refusing []string
-	for _, id := range v.HealthyIDs() {
-		if v.BehindTarget(id) || v.unready(id) {
-			continue
-		}
-
-		counted++
-		if v.cannotHold(id) != nil {
-			refusing = append(refusing, id)
-		}
-	}
-
-	if 2*len(refusing) <= counted {
-		return "" // these members are no majority, so the run's failure limit deals with them
-	}
-	return refusing[0]
-}
-
 // ExcuseMembers adjusts checks for the fleet members that an upgrade with settings would skip. It turns their failed
 // checks into warnings, and adds a check that names each such member.
-func (v *View) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []api.Check {
-	if !v.Fleet {
-		return checks
-	}
-
+func (v fleetRules) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []api.Check {
 	excuses := v.findExcuses(checks, settings)
 	if v.skippingLeavesTooFew(excuses) {
 		return checks
@@ -127,7 +97,7 @@ func (v *View) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []ap
 
 // skippingLeavesTooFew reports whether skipping the members in excuses would leave none to upgrade, or too few that are
 // ready. Their failed checks then remain blockers.
-func (v *View) skippingLeavesTooFew(excuses memberExcuses) bool {
+func (v fleetRules) skippingLeavesTooFew(excuses memberExcuses) bool {
 	answering := len(v.HealthyIDs())
 	noneLeft := len(excuses.why) >= answering
 	tooFewReady := len(excuses.unready) > 0 && answering-len(excuses.unready) <= v.MinAvailable
@@ -147,7 +117,7 @@ type memberExcuses struct {
 }
 
 // findExcuses finds one reason to skip each member with a check that blocks an upgrade with settings.
-func (v *View) findExcuses(checks []api.Check, settings tracking.Rollout) memberExcuses {
+func (v fleetRules) findExcuses(checks []api.Check, settings tracking.Rollout) memberExcuses {
 	excuses := memberExcuses{why: map[string]string{}, unready: map[string]bool{}}
 
 	// Not being ready takes precedence over the member's other checks.
@@ -177,7 +147,7 @@ func (v *View) findExcuses(checks []api.Check, settings tracking.Rollout) member
 }
 
 // willBeSkippedCheck returns the warning that an upgrade will skip member, for the reason why.
-func (v *View) willBeSkippedCheck(member, why string) api.Check {
+func (v fleetRules) willBeSkippedCheck(member, why string) api.Check {
 	return api.Check{
 		ID:       api.CheckSkipped,
 		Member:   member,
@@ -203,7 +173,7 @@ func Excused(checks []api.Check) map[string]bool {
 
 // tooManySkipped returns a wait reason if skipped has more members than an automatic upgrade with settings may skip,
 // and otherwise nil. No operator has examined them, and many at once suggest more than isolated bad machines.
-func (v *View) tooManySkipped(settings tracking.Rollout, skipped []string) *tracking.Waiting {
+func (v fleetRules) tooManySkipped(settings tracking.Rollout, skipped []string) *tracking.Waiting {
 	limit := 1 + len(v.Members)*5/100 // by default one member, plus 5%
 	if settings.MaxDown != "" {
 		limit = rollout.MaxDown(settings, len(v.Members))
@@ -225,7 +195,7 @@ func (v *View) tooManySkipped(settings tracking.Rollout, skipped []string) *trac
 }
 
 // checkSkipLimit refuses to begin an automatic upgrade with settings that would skip too many members.
-func (v *View) checkSkipLimit(settings tracking.Rollout) error {
+func (v fleetRules) checkSkipLimit(settings tracking.Rollout) error {
 	skipped := MemberIDsWhere(v.Members, func(id string) bool {
 		return !v.Healthy(id) || v.unready(id) || v.isStranded(id) || v.LibraryTooOld(id)
 	})
@@ -244,7 +214,7 @@ func (v *View) checkSkipLimit(settings tracking.Rollout) error {
 }
 
 // holdForSkipped returns a wait reason if a running automatic upgrade would skip too many members, and otherwise nil.
-func (v *View) holdForSkipped(skipped []string) *tracking.Waiting {
+func (v fleetRules) holdForSkipped(skipped []string) *tracking.Waiting {
 	if v.Run.By != ByPolicy {
 		return nil
 	}
@@ -331,7 +301,7 @@ func (v *View) LacksTarget(id string) bool {
 
 // handleAllSkipped returns the coordinator's step when a run has skipped every member of a fleet. It waits for one to
 // recover, unless none can get the rollback target.
-func (v *View) handleAllSkipped() Step {
+func (v fleetRules) handleAllSkipped() Step {
 	mayGetTarget := func(id string) bool { return !v.LacksTarget(id) }
 	if !slices.ContainsFunc(v.HealthyIDs(), mayGetTarget) {
 		return v.failNotReady(v.Self, reasons.NoPrevious, v.CheckResult(v.Self).Text, 0)
@@ -347,7 +317,7 @@ func (v *View) handleAllSkipped() Step {
 }
 
 // describeSkipped lists the members that the run has skipped, with the reasons.
-func (v *View) describeSkipped() string {
+func (v fleetRules) describeSkipped() string {
 	var clauses []string
 	for _, member := range v.Participants() {
 		id := string(member.ID)
@@ -362,4 +332,29 @@ func (v *View) describeSkipped() string {
 		}
 	}
 	return ListNames(clauses, ", ")
+}
+
+func (fleetRules) SkipsMembers() bool { return true }
+
+// cannotTakeTurn reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
+func (v fleetRules) cannotTakeTurn(id string) bool {
+	return !v.Healthy(id) || v.Reports[id].Presence.Hung || v.LibraryTooOld(id)
+}
+
+// mayStayOutOfRollback returns the members that do not keep the target, because whether they accept its archive shows
+// only after the download.
+func (v fleetRules) mayStayOutOfRollback() []string {
+	to := v.RollbackPlan().To
+	return MemberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })
+}
+
+func (v fleetRules) describeAbsent() string {
+	text := ""
+	if skipped := v.describeSkipped(); skipped != "" {
+		text = "; skipped: " + skipped
+	}
+
+	// The unreachable members that had no turn are named above.
+	down := slices.DeleteFunc(v.UnhealthyExcept(""), func(id string) bool { return !v.Finished(id) })
+	return text + describeUnreachable(down)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// endStuckFleetTurn ends the turn of a fleet member if it will not complete, and otherwise returns the zero Step.
-func (v View) endStuckFleetTurn(turn tracking.Turn) Step {
+// endStuckTurn ends the turn of a fleet member if it will not complete, and otherwise returns the zero Step.
+func (v fleetRules) endStuckTurn(turn tracking.Turn) Step {
 	switch turn.State {
 	case tracking.Granted, tracking.Claimed, tracking.Prepared:
 		return v.skipStuckMember(turn)
@@ -29,7 +29,7 @@ func (v View) endStuckFleetTurn(turn tracking.Turn) Step {
 
 // skipStuckMember returns the step that revokes turn if it will not complete, and otherwise the zero Step. turn belongs
 // to a fleet member that has no permission to restart yet.
-func (v *View) skipStuckMember(turn tracking.Turn) Step {
+func (v fleetRules) skipStuckMember(turn tracking.Turn) Step {
 	id := turn.Member
 	_, listed := v.MemberOf(id)
 	switch {
@@ -54,7 +54,7 @@ func (v *View) skipStuckMember(turn tracking.Turn) Step {
 
 // skipSlowMember returns the step that revokes turn, which has stayed in one state for a while, or the zero Step if it
 // may go on until it times out.
-func (v *View) skipSlowMember(turn tracking.Turn) Step {
+func (v fleetRules) skipSlowMember(turn tracking.Turn) Step {
 	id := turn.Member
 	if v.unready(id) {
 		return v.dropTurn(id, "member.revoked", "skipped: it is not ready")
@@ -72,14 +72,14 @@ func (v *View) skipSlowMember(turn tracking.Turn) Step {
 
 // makesWayForDownMember reports whether turn should be revoked in favor of a member that stays out of service until it
 // is upgraded. While that member is down, the availability limits may keep refusing the restart of a serving one.
-func (v *View) makesWayForDownMember(turn tracking.Turn) bool {
+func (v fleetRules) makesWayForDownMember(turn tracking.Turn) bool {
 	blockedByLimits := v.restartRefused(turn) && !v.alreadyOutOfService(turn.Member)
 	return blockedByLimits && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn)
 }
 
 // slowTurnHasStalled reports whether turn, which has stayed in one state for a while, counts as stalled: its member has
 // not claimed it, or has used up half its time without a wait reason.
-func (v *View) slowTurnHasStalled(turn tracking.Turn) bool {
+func (v fleetRules) slowTurnHasStalled(turn tracking.Turn) bool {
 	halfTimeUsed := v.Local.InStateFor[turn.Member] >= turn.Budget/2
 	slowWithoutReason := halfTimeUsed && v.WaitOf(turn.Member) == nil
 	return turn.State == tracking.Granted || slowWithoutReason
@@ -87,17 +87,17 @@ func (v *View) slowTurnHasStalled(turn tracking.Turn) bool {
 
 // mayRevokeStalled reports whether Run.Stalled has room for the member of another stalled turn. If not, such a turn is
 // left to time out.
-func (v *View) mayRevokeStalled() bool { return len(v.Run.Stalled) < MaxListed }
+func (v fleetRules) mayRevokeStalled() bool { return len(v.Run.Stalled) < MaxListed }
 
 // endStuckRestart ends a fleet member's turn that has its permission to restart, if it will not complete. Otherwise it
 // returns the zero Step.
-func (v *View) endStuckRestart(turn tracking.Turn) Step {
+func (v fleetRules) endStuckRestart(turn tracking.Turn) Step {
 	if v.Run.Wish == tracking.Cancel && v.Replaceable() {
 		return writeRun(v.Abandon(v.Run.CancelledBy, "no member is serving"))
 	}
 
 	// A rollback may continue without a member that has vanished.
-	if left, lost := v.LostMemberTimeLeft(turn); lost && left == 0 {
+	if left, lost := v.Rules().LostMemberTimeLeft(turn); lost && left == 0 {
 		return v.endLostTurn(turn)
 	}
 
@@ -113,7 +113,7 @@ func (v *View) endStuckRestart(turn tracking.Turn) Step {
 }
 
 // revokeStalledTurn revokes the turn t, and bars its member from further turns in this run.
-func (v *View) revokeStalledTurn(t tracking.Turn, why string) Step {
+func (v fleetRules) revokeStalledTurn(t tracking.Turn, why string) Step {
 	step := v.dropTurn(t.Member, "member.revoked", "skipped: "+why)
 	step.Run.Stalled = append(slices.Clone(step.Run.Stalled), t.Member)
 	return step
@@ -121,9 +121,9 @@ func (v *View) revokeStalledTurn(t tracking.Turn, why string) Step {
 
 // LostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of turn, which has missed its
 // heartbeats since its restart. ok is false for any other turn.
-func (v *View) LostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
+func (v fleetRules) LostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
 	rollsBack := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
-	if !v.Fleet || !rollsBack {
+	if !rollsBack {
 		return 0, false
 	}
 
@@ -139,7 +139,7 @@ func (v *View) LostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bo
 
 // timeLeftToReturn returns how much longer the member of turn may stay absent after its restart, which is negative if
 // it is overdue. It may take as long as a start, but not beyond the turn's timeout.
-func (v *View) timeLeftToReturn(turn tracking.Turn) time.Duration {
+func (v fleetRules) timeLeftToReturn(turn tracking.Turn) time.Duration {
 	id := turn.Member
 	timeToBecomeHealthy := turn.Confirm
 
@@ -154,7 +154,7 @@ func (v *View) timeLeftToReturn(turn tracking.Turn) time.Duration {
 
 // estimatedAbsence returns how long member id has missed its heartbeats. Only the leader times that. Other members
 // estimate it for the status, from the age of the wait reason.
-func (v *View) estimatedAbsence(id string) time.Duration {
+func (v fleetRules) estimatedAbsence(id string) time.Duration {
 	absentFor := v.Local.AbsentFor[id]
 	if wait := v.WaitOf(id); wait != nil && !v.Leads() {
 		return max(absentFor, v.Now.Sub(wait.Since))
@@ -164,7 +164,7 @@ func (v *View) estimatedAbsence(id string) time.Duration {
 
 // endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. That may be a
 // rollback run, or an upgrade that goes back.
-func (v *View) endLostTurn(turn tracking.Turn) Step {
+func (v fleetRules) endLostTurn(turn tracking.Turn) Step {
 	wave := v.CurrentWave()
 
 	// wave.Lost names a member that vanished earlier. If that one still does not serve, this second loss fails the

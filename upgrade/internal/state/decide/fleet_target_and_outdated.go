@@ -71,8 +71,10 @@ func (v *View) Unreadable(to string) error {
 // fleet.
 func (v *View) Unshared(version string) bool { return !v.TooOldForData(version) }
 
-// noteGrant updates the version history in fleet when a turn is granted to a member that runs version from.
-func (v *View) noteGrant(fleet *runstate.FleetState, from string) {
+// noteGrant updates the fleet's version history.
+func (v fleetRules) noteGrant(run *runstate.Run, member string) {
+	fleet := &run.Fleet
+
 	// A rollback of the fleet's target stops catch-ups to that version, even if the rollback does not finish.
 	if v.Run.Kind == tracking.KindRollback {
 		if v.Run.From == fleet.Target.Version {
@@ -84,7 +86,7 @@ func (v *View) noteGrant(fleet *runstate.FleetState, from string) {
 	// An upgrade records its release as begun, and the member's version as replaced.
 	release := v.RunVersion()
 	fleet.Unfinished = withPast(fleet.Unfinished, release)
-	fleet.Past = withPast(fleet.Past, from)
+	fleet.Past = withPast(fleet.Past, v.RunningVersion(member))
 
 	// A release that was rolled back is being reinstalled, even if this run does not finish.
 	if fleet.Undone == release && release != fleet.Target.Version {
@@ -112,7 +114,7 @@ func withPast(past []string, version string) []string {
 
 // setTarget makes the release of the finished run the fleet's target version, and updates the rollback target. It edits
 // run, a draft, and reads the state before that edit from v.
-func (v *View) setTarget(run *runstate.Run) {
+func (v fleetRules) setTarget(run *runstate.Run) {
 	// Rejected derives some versions from fleet fields. Store its result, so that resetting those fields loses none.
 	run.Rejected = v.Rejected()
 	fleet := &run.Fleet
@@ -143,7 +145,7 @@ func (v *View) setTarget(run *runstate.Run) {
 
 // setTargetAfterUpgrade makes the release of the finished upgrade run the fleet's target version, and updates
 // Fleet.Before, the version that a rollback restores. run is a draft.
-func (v *View) setTargetAfterUpgrade(run *runstate.Run) {
+func (v fleetRules) setTargetAfterUpgrade(run *runstate.Run) {
 	fleet := &run.Fleet
 	oldTarget := fleet.Target
 	fleet.Target = run.Archive
@@ -154,9 +156,9 @@ func (v *View) setTargetAfterUpgrade(run *runstate.Run) {
 
 // rollbackArchiveAfterUpgrade returns the release that a fleet's rollback restores after the finished upgrade run,
 // which has replaced oldTarget. It returns the zero Archive if there is none.
-func (v *View) rollbackArchiveAfterUpgrade(run *runstate.Run, oldTarget runstate.Archive) runstate.Archive {
+func (v fleetRules) rollbackArchiveAfterUpgrade(run *runstate.Run, oldTarget runstate.Archive) runstate.Archive {
 	release := run.Archive.Version
-	ranEarlier := v.ranBefore(release)
+	ranEarlier := v.Rules().ranBefore(release)
 
 	// The members may have run a third version, which is neither the release nor the old target.
 	isThirdVersion := ranEarlier != "" && ranEarlier != release && ranEarlier != oldTarget.Version

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -22,10 +23,6 @@ import (
 //   - After the database has lost commits, turns without a permission to restart are revoked, and none is granted until
 //     an operator resumes.
 
-// sharedStoreTimeout is how long staging waits for the fleet's store if only one member has the archive. Without that
-// copy, the loss of that member leaves others unable to catch up. The limit keeps a broken store from blocking a fix.
-const sharedStoreTimeout = 2 * time.Minute
-
 // checkReady is the ID of the check that asks the application whether it is ready.
 const checkReady = api.CheckServerReady
 
@@ -35,8 +32,8 @@ func (v *View) unready(id string) bool {
 	return v.Reports[id].Presence.Unready && !v.Local.ReadinessWaived && !v.TooOldForData(v.RunningVersion(id))
 }
 
-// grantInFleet grants the next turns in a fleet, skipping members that cannot take one, or ends the run.
-func (v *View) grantInFleet() Step {
+// grant skips the members that cannot take a turn.
+func (v fleetRules) grant() Step {
 	participants := v.Participants()
 	engaged := v.InTurnOrFailed()
 
@@ -100,7 +97,7 @@ func (v *View) grantInFleet() Step {
 
 // delaysFirstTurn reports whether a fleet's first turn still waits for the checks of member id. It waits a limited time
 // for the planned members, unless they fetch the release only shortly before their turns.
-func (v *View) delaysFirstTurn(id string) bool {
+func (v fleetRules) delaysFirstTurn(id string) bool {
 	if v.FetchesByWave() || !NoTurnGranted(&v.Run) {
 		return false
 	}
@@ -109,7 +106,7 @@ func (v *View) delaysFirstTurn(id string) bool {
 
 // downUntilItsTurn reports whether member is out of service, and awaits a turn that may restore its service. Such a
 // member goes ahead of one whose restart the availability limits block.
-func (v *View) downUntilItsTurn(member cluster.Member) bool {
+func (v fleetRules) downUntilItsTurn(member cluster.Member) bool {
 	id := string(member.ID)
 	if !v.alreadyOutOfService(id) {
 		return false
@@ -186,9 +183,8 @@ func (v *View) Duplicates() (ids []string) {
 	return ids
 }
 
-// nextInFleet returns the next step of a fleet member. It attends to the duties that only such a member has, before and
-// after it calls next for its step in the run.
-func (v View) nextInFleet(next func() Step) Step {
+// nextStep attends to the duties that only a fleet member has, before and after its step in the run.
+func (v fleetRules) nextStep() Step {
 	// Handle lost database commits before acting on the record.
 	if step := v.repairRecord(); step.Do != ActNothing {
 		return step
@@ -217,7 +213,7 @@ func (v View) nextInFleet(next func() Step) Step {
 		return Step{Do: ActReport}
 	}
 
-	runStep := next()
+	runStep := v.nextByRole()
 	if runStep.Do != ActNothing {
 		return runStep
 	}
@@ -230,6 +226,42 @@ func (v View) nextInFleet(next func() Step) Step {
 
 // onlyFallbackIsTooOld reports whether the running binary can read the shared data, but the previous one cannot, which
 // forbids a local rollback. If neither can, the rollback stays possible, because the minimum version may be retracted.
-func (v *View) onlyFallbackIsTooOld() bool {
+func (v fleetRules) onlyFallbackIsTooOld() bool {
 	return v.TooOldForData(v.Local.Fallback) && !v.TooOldForData(v.Local.Version)
 }
+
+// A fleet member learns of its grant with its next heartbeat, whose interval grows with the fleet: it is 42 seconds for
+// 10,000 members on PostgreSQL. A large fleet's run therefore announces the next members in advance.
+const (
+	announceFrom  = 300 // only in fleets with more members than this
+	announceShare = 40  // one member in this many is announced
+)
+
+// announce lists the first members of waiting in r.Wave.Next, so that in a large fleet they can poll for their grants.
+func (v fleetRules) announce(r *runstate.Run, waiting []string) {
+	if !v.InWaves() || len(v.Members) <= announceFrom {
+		return
+	}
+	count := min(len(waiting), len(v.Members)/announceShare)
+	r.Wave.Next = slices.Clone(waiting[:count])
+}
+
+// ComesNext reports whether the run lists the local member among those that will soon get a turn. Such a member polls
+// for its grant, rather than waiting for its next heartbeat.
+func (v *View) ComesNext() bool {
+	advances := v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
+	return advances && slices.Contains(v.CurrentWave().Next, v.Self)
+}
+
+// byFitness keeps the order, because a fleet has no replicas.
+func (fleetRules) byFitness(due []string) []string { return due }
+
+// toleratesFailure covers even a member that might still restart, or has lost its new binary after acceptance.
+func (fleetRules) toleratesFailure(string, string) bool { return true }
+
+func (v fleetRules) toleratesLateFailure() bool {
+	return v.CurrentWave().Number > 1 && v.belowMaxFailures()
+}
+
+// listsAreFull bounds the lists, because any number of members may come and go.
+func (v fleetRules) listsAreFull() bool { return len(v.Run.Joined)+len(v.Run.Left) >= MaxListed }

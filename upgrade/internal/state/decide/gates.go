@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
@@ -20,50 +18,10 @@ const (
 // admissionGate returns why member cannot be granted a turn now, or nil if it can. The availability limits must hold
 // without member and, outside fleets, all participants must be healthy.
 func (v *View) admissionGate(member string) *tracking.Waiting {
-	if v.Fleet {
-		return v.checkLimits(GateAdmission, member)
-	}
-
-	unhealthy := v.unhealthyBlockingAdmission(member)
-	if len(unhealthy) > 0 {
-		return v.unhealthyAtAdmission(member, unhealthy, NameMembers(unhealthy))
-	}
-
-	// The member itself must be up too. A stalled member is up.
-	if !v.Healthy(member) && !v.Stalled(member) {
-		return v.unhealthyAtAdmission(member, []string{member}, "it")
+	if wait := v.Rules().unhealthyAtGate(member); wait != nil {
+		return wait
 	}
 	return v.checkLimits(GateAdmission, member)
-}
-
-// unhealthyBlockingAdmission returns the other unhealthy members that keep member from being granted a turn.
-func (v *View) unhealthyBlockingAdmission(member string) []string {
-	ignoresStalled := v.admitsBesideStalled(member)
-	return slices.DeleteFunc(v.UnhealthyExcept(member), func(id string) bool {
-		if v.Run.Turn(id) != nil {
-			return true // a member in its turn may be down, and the availability limits account for that
-		}
-		return ignoresStalled && v.Stalled(id)
-	})
-}
-
-// admitsBesideStalled reports whether member may get a turn while others are stalled: they are up, but have stopped
-// applying the log. They then count as down only for the quorum.
-func (v *View) admitsBesideStalled(member string) bool {
-	return v.Run.Kind == tracking.KindRollback || v.Stalled(member)
-}
-
-// unhealthyAtAdmission returns the wait reason for member, which gets no turn because of the members in unhealthy. The
-// message calls them who.
-func (v *View) unhealthyAtAdmission(member string, unhealthy []string, who string) *tracking.Waiting {
-	return &tracking.Waiting{
-		Gate:    GateAdmission,
-		Reason:  reasons.MemberUnhealthy,
-		Member:  member,
-		Because: unhealthy[:min(len(unhealthy), namedAll)],
-		Message: fmt.Sprintf("%s is not %s while %s does not answer", member, v.gatedVerb(), who),
-		Do:      "bring it back; the upgrade then continues automatically",
-	}
 }
 
 // gatedVerb returns the verb for messages about a gate: "upgraded", "restarted" or "allowed to stop".

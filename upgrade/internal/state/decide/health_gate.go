@@ -69,7 +69,8 @@ func (v *View) healthyTrialWait(turn tracking.Turn, rejoin *runstate.Rejoin) *tr
 
 	// The member reports Soaking until it has been healthy for MinHealthy by its own clock. The coordinator measures
 	// healthyFor. If that is far past MinHealthy, a member that still reports Soaking may be stuck.
-	if rejoin.Soaking && !v.Fleet && healthyFor >= minHealthy+reportOverdue {
+	overdue := healthyFor >= minHealthy+reportOverdue && !v.Rules().changesArriveLate()
+	if rejoin.Soaking && overdue {
 		return unconfirmedWait(id, "has not reported the end of its trial, and may be stuck")
 	}
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -39,8 +38,9 @@ func (v *View) outage() outage {
 // scanForOutage returns the members that are out of service, without using the cache.
 func (v *View) scanForOutage() outage {
 	out := outage{down: map[string]bool{}}
+	rules := v.Rules()
 	for _, member := range v.Members {
-		if v.countsAsInService(member) {
+		if rules.countsAsInService(member) {
 			continue
 		}
 
@@ -54,14 +54,6 @@ func (v *View) scanForOutage() outage {
 		}
 	}
 	return out
-}
-
-// countsAsInService reports whether the availability limits may rely on member, regardless of turns.
-func (v *View) countsAsInService(member cluster.Member) bool {
-	if v.Fleet {
-		return v.serves(member)
-	}
-	return v.isHealthy(member) && !v.OnTrial(string(member.ID))
 }
 
 // IsRestarting reports whether the member of t has a permission to restart, or has used it and is not accepted yet.
@@ -127,9 +119,6 @@ func (o outage) without(member string) (count int, first []string) {
 
 // alreadyOutOfService reports whether a member of a fleet is out of service already, so that its restart costs nothing.
 func (v *View) alreadyOutOfService(member string) bool {
-	if !v.Fleet {
-		return false
-	}
 	return v.Reports[member].Presence.Unready || v.TooOldForData(v.RunningVersion(member))
 }
 
@@ -137,8 +126,7 @@ func (v *View) alreadyOutOfService(member string) bool {
 // none does. gate is the checkpoint before a turn is granted, or the one before a restart.
 func (v *View) checkLimits(gate, member string) *tracking.Waiting {
 	checks := []func(gate, member string) *tracking.Waiting{
-		v.quorumWithout,
-		v.quorumWithOtherTurns,
+		v.Rules().tooFewUp,
 		v.tooManyDown,
 		v.otherZone,
 		v.laggingVoterWait,
@@ -179,38 +167,6 @@ func (v *View) tooFewWithout(gate, member string, servers, required int) *tracki
 	}
 }
 
-// quorumWithOtherTurns returns a wait reason if member is a voter that cannot restart alongside the other active turns,
-// and otherwise nil.
-//
-// The ordinary quorum check (quorumWithout) is not enough here. It sees the members of those turns as healthy, and it
-// caps MinAvailable at a majority.
-func (v *View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
-	entry, _ := v.MemberOf(member)
-	if v.Fleet || !entry.Voter || len(v.competingTurns(gate, member)) == 0 {
-		return nil
-	}
-
-	// MinAvailable is set only if the voters need no quorum. They may then restart together while that many serve.
-	if entry.MinAvailable > 0 {
-		voters, _ := v.Voters()
-		return v.tooFewWithout(gate, member, voters, entry.MinAvailable)
-	}
-
-	// Voters that need a quorum restart one at a time.
-	rival := v.competingVoter(member)
-	if rival == "" {
-		return nil
-	}
-	return &tracking.Waiting{
-		Gate:    gate,
-		Reason:  reasons.OtherInFlight,
-		Member:  member,
-		Because: []string{rival},
-		Message: fmt.Sprintf("%s and %s are both voters now, and restart one after the other", rival, member),
-		Do:      "nothing",
-	}
-}
-
 // competingVoter returns another member that restarts before member, if the quorum depends on both, and otherwise "".
 // This happens when non-voters are promoted during their turns. Members also check it themselves, because the promotion
 // may follow the permission.
@@ -240,7 +196,7 @@ func (v *View) tooManyDown(gate, member string) *tracking.Waiting {
 	}
 
 	// The limit is reached, but a rollback leaves some unreachable members out of the count.
-	if down-v.exemptFromMaxDown() < maxDown {
+	if down-v.Rules().exemptFromMaxDown() < maxDown {
 		return nil
 	}
 
@@ -257,22 +213,8 @@ func (v *View) tooManyDown(gate, member string) *tracking.Waiting {
 	}
 }
 
-// WithinMaxDown returns a refusal if so many members are unreachable that a run with settings could grant no turn, or
-// if an automatic update would skip too many. by is the requester of the run.
-func (v *View) WithinMaxDown(settings tracking.Rollout, by string) error {
-	if v.unattended(by) {
-		return nil // an automatic rollback in a bake time has no operator who could relax the limit
-	}
-	if v.outageAfterMigration() {
-		return nil // no member serves anyway
-	}
-
-	if v.Fleet && by == ByPolicy { // an automatic update
-		if err := v.checkSkipLimit(settings); err != nil {
-			return err
-		}
-	}
-
+// checkUnreachable returns a refusal if so many members are unreachable that a run with settings could grant no turn.
+func (v *View) checkUnreachable(settings tracking.Rollout) error {
 	maxDown := rollout.MaxDown(settings, len(v.Members))
 	unreachable := MemberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) })
 	if len(unreachable) < maxDown {
@@ -287,41 +229,5 @@ func (v *View) WithinMaxDown(settings tracking.Rollout, by string) error {
 		Member:  unreachable[0],
 		Message: message,
 		Remedy:  "bring a server back; or upgrade or roll back with a larger --max-down",
-	}
-}
-
-// quorumWithout returns a wait reason if restarting member would cost the cluster its quorum or minimum availability,
-// and otherwise nil.
-func (v *View) quorumWithout(gate, member string) *tracking.Waiting {
-	if v.Fleet {
-		return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
-	}
-	if v.Standalone() {
-		return nil // its outage was announced
-	}
-
-	err := cluster.SafeToStop(v.Members, cluster.MemberID(member))
-	if err == nil {
-		return nil
-	}
-
-	// An outage that the operator has allowed passes too, but only while no other member is down.
-	unhealthy := v.UnhealthyExcept(member)
-	if v.Plan.Rules.AllowOutage && len(unhealthy) == 0 {
-		return nil
-	}
-
-	remedy := "bring the other members back; the upgrade then continues automatically"
-	if len(unhealthy) == 0 && len(v.Plan.Forgotten) > 0 { // only excluded members are missing
-		retry := "retry" + forgetFlags(v.Plan.Forgotten) + " --allow-outage"
-		remedy += "; or, if your clients can wait while " + member + " restarts, " + retry
-	}
-	return &tracking.Waiting{
-		Gate:    gate,
-		Reason:  reasons.QuorumAtRisk,
-		Member:  member,
-		Because: unhealthy[:min(len(unhealthy), namedAll)],
-		Message: err.Error(),
-		Do:      remedy,
 	}
 }

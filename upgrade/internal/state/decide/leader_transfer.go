@@ -21,18 +21,7 @@ import (
 // MustTransferLeadership reports whether the local member must transfer leadership before it stops, in a turn of any
 // kind.
 func (v *View) MustTransferLeadership() bool {
-	if !v.Leads() || v.Standalone() {
-		return false
-	}
-
-	// A fleet's leader waits neither for an unreachable successor nor for skipped members.
-	if v.Fleet {
-		return !v.Local.TransferUnsupported && len(v.NextLeaders()) > 0
-	}
-
-	// A leader that cannot transfer leadership takes its turn in a run only after all other members.
-	canTransfer := !v.Local.TransferUnsupported && !v.HasNoSecondVoter()
-	return canTransfer || (v.Run.Turn(v.Self) != nil && !v.othersDone(v.Self))
+	return v.Leads() && !v.Standalone() && v.Rules().leaderMustTransfer()
 }
 
 // attemptTransfer returns the step that transfers leadership, in a turn of any kind, or the wait for the next attempt.

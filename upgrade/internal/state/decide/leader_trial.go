@@ -25,18 +25,9 @@ func HasLeaderTrial(r *runstate.Run) bool {
 // upgraded member has proved that the new binary works as the leader.
 func (v *View) AwaitsLeader(t tracking.Turn) bool { return beforeRestart(t) && t.LeaderTrial != 0 }
 
-// beginLeaderTrial marks the newly granted turn of member in run, if member is the last voter, so that it keeps its old
-// binary until the new one has passed a trial as the leader.
-func (v *View) beginLeaderTrial(run *runstate.Run, member string) {
-	if v.Fleet || !AnalyzesCanaries(&v.Run) || !v.isLastVoter(member) {
-		return
-	}
-	run.Turn(member).LeaderTrial = 1
-}
-
 // isLastVoter reports whether member is the last of two or more voters to be upgraded. Voters whose turn has
 // failed are not counted.
-func (v *View) isLastVoter(member string) bool {
+func (v quorumRules) isLastVoter(member string) bool {
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
 	}
@@ -99,7 +90,7 @@ func (v *View) needsSuccessor(turn tracking.Turn) bool {
 
 // skipsForReturns reports whether a step from the turn was to the turn next ends the leader's trial without a verdict,
 // because leadership keeps coming back.
-func (v *View) skipsForReturns(was, next tracking.Turn) bool {
+func (v quorumRules) skipsForReturns(was, next tracking.Turn) bool {
 	wasInTrial := v.AwaitsLeader(was) && was.Snapshot == ""
 	leavesTrial := next.LeaderTrial == 0 || next.Snapshot != ""
 	return wasInTrial && leavesTrial && was.Returns >= limits.MaxLeadershipReturns

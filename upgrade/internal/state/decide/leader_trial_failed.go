@@ -37,11 +37,7 @@ func (v *View) rollbackBlocker() string {
 }
 
 // leaderFailure returns the failure of the new binary as the leader; nil if it has not failed.
-func (v *View) leaderFailure() *runstate.Failure {
-	if v.Fleet {
-		return nil
-	}
-
+func (v quorumRules) leaderFailure() *runstate.Failure {
 	hint := ""
 	if v.HadUnknownExits(v.Run.ID) {
 		hint = observation.IntendedExitHint("an exit had an unknown cause")

@@ -60,7 +60,7 @@ func describeOlderLibrary(member, version string) string {
 // OlderLibraries returns the healthy members of a cluster whose library is too old. The report of a member that is down
 // may be out of date.
 func (v *View) OlderLibraries() []string {
-	if v.Fleet {
+	if v.Rules().SkipsMembers() {
 		return nil
 	}
 	return MemberIDsWhere(v.Members, func(id string) bool { return v.Healthy(id) && v.LibraryTooOld(id) })

@@ -193,7 +193,7 @@ type LocalReplica struct {
 	Escaped bool
 
 	// Unconfirmed explains, by member ID, why members that were just queried did not confirm their progress. See
-	// [View.Witnesses].
+	// Witnesses in [Rules].
 	Unconfirmed map[string]string
 	// Replies holds the process, version and condition of the members that were just queried.
 	Replies map[string]runstate.Report

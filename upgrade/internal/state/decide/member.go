@@ -83,8 +83,7 @@ func (v *View) ownReportIsStale(hasTurn bool) bool {
 // stepWithoutTurn returns the local member's step in a working run in which it has no active turn. Its main duty then
 // is to check its prerequisites, once.
 func (v *View) stepWithoutTurn() Step {
-	checked := v.CheckResult(v.Self) != nil || v.TurnResult(v.Self) != nil
-	if checked {
+	if v.isCheckedOrDone() {
 		// The run may still say that it waits for this member's earlier trial. A fresh draft clears that reason.
 		if v.waitsForTrialOf(v.Self) {
 			return writeRun(v.Draft())
@@ -96,8 +95,8 @@ func (v *View) stepWithoutTurn() Step {
 	if v.Local.Trial != nil { // this member is still on trial from an earlier run
 		return v.withholdCheck(*v.Local.Trial)
 	}
-	if v.Fleet && v.unready(v.Self) {
-		// The member may still be warming up, and its check would fail.
+	if v.unready(v.Self) {
+		// A member of a fleet may still be warming up, and its check would fail.
 		return Step{}
 	}
 	if v.Local.CatchingUp && v.catchesUpInRun() {

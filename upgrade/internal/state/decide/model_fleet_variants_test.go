@@ -184,7 +184,7 @@ func grants(v View) bool {
 func waitsForAll(v View) Step {
 	if grants(v) {
 		v.Fleet = false
-		return v.grant()
+		return v.Rules().grant()
 	}
 	return Next(v)
 }

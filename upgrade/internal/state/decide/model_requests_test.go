@@ -133,7 +133,7 @@ func (m *model) handle(w *world, v View, r request, a *answer) (*runstate.Run, e
 // handleDrain follows rolling.Restarter.Drain. The caller has seen the last restart, and so is refused the least.
 func (m *model) handleDrain(w *world, v View, member string, a *answer) (*runstate.Run, error) {
 	if v.Drains(member) && situation.HeldMember(v.Run.Restart) != member {
-		m.question(w, &v, v.DrainWitnesses(member))
+		m.question(w, &v, v.Rules().DrainWitnesses(member))
 		next, err := v.ReserveDrain(member)
 		a.yes = err == nil
 		return next, err

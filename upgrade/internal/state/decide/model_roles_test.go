@@ -148,7 +148,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 func (m *model) confirmed(w *world, v View) Step {
 	v = m.misled(v)
 	s := m.wraps(v)
-	witnesses, _ := v.Witnesses(s)
+	witnesses, _ := v.Rules().Witnesses(s)
 	if len(witnesses) == 0 {
 		return s
 	}

@@ -227,7 +227,7 @@ func (m *model) static(v View) Step {
 
 	d := v.Coordinate()
 	if len(d.Run.Turns) > len(v.Run.Turns) {
-		return s.grant()
+		return s.Rules().grant()
 	}
 	return d
 }

@@ -45,7 +45,7 @@ func (v *View) rankAsLeader(member cluster.Member) leaderRank {
 	if id == v.Self || !member.Voter || !member.Healthy {
 		return rankNever
 	}
-	if v.UnfitToLead(id) || v.cannotTakeTurn(id) || slices.Contains(v.Run.Fleet.CatchingUp, id) {
+	if v.UnfitToLead(id) || v.Rules().cannotTakeTurn(id) || slices.Contains(v.Run.Fleet.CatchingUp, id) {
 		return rankNever
 	}
 
@@ -65,7 +65,7 @@ func (v *View) rankAsLeader(member cluster.Member) leaderRank {
 		return rankPreferred
 	}
 
-	version := v.currentReport(id).Version
+	version := v.Rules().currentReport(id).Version
 	sameVersion := version == v.Local.Version
 	failedAsLeader := FailedAsLeader(&v.Run, version) || slices.Contains(v.Local.FailedLeaders, version)
 	failed := failedAsLeader || v.IsRejected(version) || (!sameVersion && v.hasFailedOnRecord(version))

@@ -1,11 +1,9 @@
 package decide
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
-	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -41,10 +39,7 @@ func (v View) Without(excluded []string) View {
 // zero Step if none has. A member that leaves before its turn is skipped. Outside fleets, one that leaves during its
 // turn fails the run, because it might still restart.
 func (v *View) trackMembership() Step {
-	endTurn := View.endRemovedTurn
-	if v.Fleet {
-		endTurn = View.endStuckFleetTurn
-	}
+	endTurn := func(current View, turn tracking.Turn) Step { return current.Rules().endStuckTurn(turn) }
 	if step := v.eachTurn(endTurn); step.Do != ActNothing {
 		return step
 	}
@@ -58,8 +53,7 @@ func (v *View) trackMembership() Step {
 // listsJoinsAndLeaves reports whether the run still records the members that join or leave. It does not if the plan has
 // too many members to list them, or if its own lists are full. No turn depends on those lists.
 func (v *View) listsJoinsAndLeaves() bool {
-	listsFull := v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= MaxListed
-	return len(v.Plan.Members) > 0 && !listsFull
+	return len(v.Plan.Members) > 0 && !v.Rules().listsAreFull()
 }
 
 // membershipSeemsRecorded reports whether the cluster has exactly the planned members, and the run has recorded as many
@@ -102,22 +96,6 @@ func (v *View) recordJoinOrLeave() Step {
 		}
 	}
 	return Step{}
-}
-
-// endRemovedTurn revokes or fails turn if its member was removed from the cluster. Otherwise it returns the zero Step.
-func (v View) endRemovedTurn(turn tracking.Turn) Step {
-	if _, isMember := v.MemberOf(turn.Member); isMember {
-		return Step{}
-	}
-	if turn.State == tracking.Granted {
-		return v.dropTurn(turn.Member, "member.revoked", "turn revoked: it was removed from the cluster")
-	}
-	if turn.State == tracking.TurnFailed && v.InWaves() {
-		return Step{} // keep the original failure reason
-	}
-
-	text := fmt.Sprintf("%s was %s when it was removed from the cluster", turn.Member, describeState(turn.State))
-	return v.handleFailedTurn(turn, reasons.RemovedByTheCluster, text)
 }
 
 // PlannedMembers reports whether the cluster has exactly the members that the plan listed at the start of the run, so

@@ -30,7 +30,7 @@ const (
 //   - debounce is how long it batches changes that do not concern it.
 func (v *View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	members := len(v.Members)
-	if members <= LargeCluster && !v.Fleet {
+	if !v.Rules().throttlesReads() {
 		return 0, 0, 0
 	}
 
@@ -56,21 +56,24 @@ func (v *View) isIdle(step Step) bool {
 		}
 	}
 
-	reported := v.Reports[v.Self].Boot == v.Boot // this process has written its report
 	if v.Run.Status != tracking.Working {
 		// Without a run in progress, idling pays off only while late members catch up: each writes the run twice.
 		// A member that has to catch up itself is not idle.
 		onlyOthersCatchUp := len(v.Run.Fleet.CatchingUp) > 0 && v.CatchUpKind() == ""
-		return onlyOthersCatchUp && reported
+		return onlyOthersCatchUp && v.hasReported()
 	}
 
 	if v.Run.Turn(v.Self) != nil {
 		return false // the member follows the changes during its own turn
 	}
-	if v.Fleet && reported {
-		return true // a fleet's member has reported, and the leader notifies it of its grant
-	}
-	// A member is idle once it has run its checks and waits for its grant, or has had its turn.
+	return v.Rules().onlyWaitsInRun()
+}
+
+// hasReported reports whether the local process has written its report.
+func (v *View) hasReported() bool { return v.Reports[v.Self].Boot == v.Boot }
+
+// isCheckedOrDone reports whether the local member has run its checks and waits for its grant, or has had its turn.
+func (v *View) isCheckedOrDone() bool {
 	return v.CheckResult(v.Self) != nil || v.TurnResult(v.Self) != nil
 }
 
@@ -84,7 +87,7 @@ func (v *View) PollsRestart() bool {
 	if restart.Turn.Member == v.Self {
 		return true
 	}
-	return v.Fleet && v.Leads()
+	return v.Rules().changesArriveLate() && v.Leads()
 }
 
 // UnderWay reports whether r is staging, staged or in progress. Only then do members keep their reports up to date.
@@ -93,14 +96,14 @@ func UnderWay(r *runstate.Run) bool {
 }
 
 // pollInterval returns how often to check leadership and health, which can change without a write to the record. It
-// returns 0 if no polling is needed. The interval is half a second, and grows in clusters of more than ten members,
-// where polling costs more.
+// returns 0 if no polling is needed.
 func (v *View) pollInterval() time.Duration {
 	if !v.runNeedsPolling() {
 		return 0
 	}
-	if v.Standalone() && v.Leads() && !v.Fleet {
-		return 0 // there is no other member to watch
+	interval := v.Rules().membershipPoll()
+	if interval == 0 {
+		return 0
 	}
 
 	for _, turn := range v.Run.Turns {
@@ -108,10 +111,7 @@ func (v *View) pollInterval() time.Duration {
 			return 20 * time.Millisecond // this member is about to become the leader
 		}
 	}
-	if v.Fleet {
-		return 500 * time.Millisecond // a fleet's backend answers from memory
-	}
-	return max(500*time.Millisecond, time.Duration(len(v.Members))*50*time.Millisecond)
+	return interval
 }
 
 // runNeedsPolling reports whether the run is in a state in which work can become due without a notification from the

@@ -116,8 +116,7 @@ func (v *View) explicitTargets(usual string) (all []string) {
 		return nil // an active or queued run determines the target, and a commit rules out any rollback
 	}
 
-	// Collect the versions that the members keep. If a fleet cannot obtain the default target, any of them qualifies.
-	usualUnobtainable := v.Fleet && usual != "" && !v.anyHas(usual)
+	// Collect the versions that the members keep.
 	for _, id := range v.reportingIDs() {
 		for _, version := range v.versionsOn(id) {
 			if version == v.RunningVersion(id) || version == usual {
@@ -127,8 +126,7 @@ func (v *View) explicitTargets(usual string) (all []string) {
 				continue // it is listed already, or an operator has retracted its migration
 			}
 
-			// Normally, only a rejected version, the last good one, or one that came with machine images qualifies.
-			if usualUnobtainable || v.isTargetByName(version, usual) {
+			if v.isTargetByName(version, usual) {
 				all = append(all, version)
 			}
 		}
@@ -151,7 +149,5 @@ func (v *View) isTargetByName(version, usual string) bool {
 		return true
 	}
 
-	// Machine images can bring a newer version to a whole fleet without a run.
-	cameWithImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)
-	return cameWithImages && v.precedes(usual, version)
+	return v.Rules().isAlternativeTarget(version, usual)
 }

@@ -50,7 +50,7 @@ func (v *View) nextInRestart() Step {
 	// The member has nothing to do for a turn of its own, so it coordinates.
 	step := v.coordinateRestart()
 	step.Wait = Soonest(ownStep.Wait, v.healthPollInterval())
-	if v.Fleet && v.Leads() && v.Holder() == "" {
+	if v.Rules().changesArriveLate() && v.Leads() && v.Holder() == "" {
 		step.Wait = min(step.Wait, 200*time.Millisecond) // a drained member may be waiting
 	}
 	return step
@@ -135,9 +135,7 @@ func (v View) BeginRestart(restart tracking.Restart) (*runstate.Run, error) {
 // checkRestartOutage returns a refusal if restart may cause an outage, and does not meet the conditions under which an
 // upgrade could start.
 func (v *View) checkRestartOutage(restart *tracking.Restart) error {
-	isPending := func(id string) bool { return slices.Contains(restart.Pending, id) }
-	risksQuorum := slices.ContainsFunc(v.Indispensable(), isPending)
-	if !risksQuorum && !v.Fleet {
+	if !v.Rules().restartRisksOutage(restart) {
 		return nil
 	}
 	return v.Startable(Launch{StartOptions: api.StartOptions{AllowOutage: restart.Rules.AllowOutage}})
@@ -161,13 +159,8 @@ func (v *View) checkRestartOptions(restart *tracking.Restart) error {
 			Remedy:  "give a duration such as 5m, or none",
 		}
 	}
-	if restart.Installed && v.Fleet {
-		return &api.Refusal{
-			Kind:    api.Unsupported,
-			Reason:  reasons.NotPackaged,
-			Message: "a fleet takes its version from its record, and cannot restart into installed files",
-			Remedy:  "upgrade with a signed archive, or replace the members",
-		}
+	if restart.Installed {
+		return v.Rules().checkInstalledRestart()
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (v *View) coordinateRestartTurn(turn *tracking.Turn) Step {
 	}
 
 	_, isMember := v.MemberOf(turn.Member)
-	if !isMember || v.cannotTakeTurn(turn.Member) {
+	if !isMember || v.Rules().cannotTakeTurn(turn.Member) {
 		return v.revokeRestart()
 	}
 
@@ -98,32 +98,12 @@ func finishTurn(r *tracking.Restart) {
 }
 
 // viewForRestartGates returns a copy of v in which the rules of the rolling restart replace those of the last run, so
-// that an upgrade's availability checks (gates) can decide whether member may restart. That member counts as healthy,
-// since the restart may fix it.
+// that an upgrade's availability checks (gates) can decide whether member may restart.
 func (v View) viewForRestartGates(member string) *View {
 	restart := v.Run.Restart
 	v.Run = runstate.Run{Rules: restart.Rules, Fleet: v.Run.Fleet, Restart: restart}
 	v.Plan = runstate.Plan{Rules: restart.Rules}
-	if v.Fleet {
-		return &v
-	}
-
-	v.Reports = nil // outside fleets, they are current only during a run
-	v.Members = slices.Clone(v.Members)
-	for i := range v.Members {
-		if string(v.Members[i].ID) == member {
-			v.Members[i].Healthy = true
-		}
-	}
-	return &v
-}
-
-// cannotTakeTurn reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
-func (v *View) cannotTakeTurn(id string) bool {
-	if !v.Fleet {
-		return false
-	}
-	return !v.Healthy(id) || v.Reports[id].Presence.Hung || v.LibraryTooOld(id)
+	return v.Rules().beforeRestartOf(member)
 }
 
 // nextToRestart returns the first pending member that passes the admission gate, or else what the first one waits for.
@@ -150,7 +130,7 @@ func (v View) nextToRestart() (member string, firstRefusal *tracking.Waiting) {
 // pendingInRestartOrder returns the pending members that are able to restart. The leader, which is the local member,
 // goes last, unless its turn only confirms that it runs its installed file.
 func (v *View) pendingInRestartOrder() []string {
-	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.cannotTakeTurn)
+	due := slices.DeleteFunc(slices.Clone(v.Run.Restart.Pending), v.Rules().cannotTakeTurn)
 	if i := slices.Index(due, v.Self); i >= 0 && !v.Local.Restart.UpToDate {
 		due = slices.Delete(due, i, i+1)
 		due = append(due, v.Self)

@@ -35,12 +35,12 @@ func (v View) WithoutHeldRestart() View {
 // afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn, and marks the
 // turn as accepted once it has stayed ready.
 func (v *View) afterRestart(turn tracking.Turn) Step {
-	// A wrong binary or repeated exits never fail a drain, during which the operator may have installed another package.
-	// A failed drain would also end its reservation, and let a second member stop.
+	// A wrong binary or repeated exits never fail a drain, during which the operator may have installed another
+	// package. A failed drain would also end its reservation, and let a second member stop.
 	mayFail := !v.Run.Restart.Drain
 
 	// The new process must run the binary that the turn has recorded, or else its fleet's target version.
-	runsFleetTarget := v.Fleet && v.Local.Version == v.Run.Fleet.Target.Version
+	runsFleetTarget := v.Rules().isTarget(v.Local.Version)
 	if mayFail && turn.Digest != v.Local.Digest && !runsFleetTarget {
 		cause := v.Self + " started another binary, of version " + v.Local.Version
 		remedy := "find out who has replaced the file on " + v.Self + ", and check the status"

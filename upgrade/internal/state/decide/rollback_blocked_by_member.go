@@ -64,7 +64,7 @@ func (v *View) CheckRollbackExclusions(refusals []*api.Refusal, excludedByOperat
 	var unable []string
 	for _, refusal := range refusals {
 		unable = append(unable, refusal.Member)
-		if v.Fleet && LacksTarget(refusal.Reason) {
+		if v.Rules().SkipsMembers() && LacksTarget(refusal.Reason) {
 			excluded = Union(excluded, []string{refusal.Member})
 		}
 	}
@@ -91,14 +91,11 @@ func (v *View) CheckRollbackExclusions(refusals []*api.Refusal, excludedByOperat
 // unjustifiedExclusions returns the members of excluded that could take part in the rollback. unable lists the members
 // that are known to be unable to.
 func (v *View) unjustifiedExclusions(excluded, unable []string) []string {
-	// In a fleet, it is enough that the member does not keep the target, because whether it accepts the target's
-	// archive shows only after the download.
-	justified := unable
-	if v.Fleet && len(excluded) > 0 {
-		to := v.RollbackPlan().To
-		lacking := MemberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })
-		justified = slices.Concat(unable, lacking)
+	if len(excluded) == 0 {
+		return nil
 	}
+
+	justified := slices.Concat(unable, v.Rules().mayStayOutOfRollback())
 	return slices.DeleteFunc(slices.Clone(excluded), func(id string) bool { return slices.Contains(justified, id) })
 }
 

@@ -49,7 +49,7 @@ func (v View) LeaveOutHolder(launch Launch) (View, Launch, error) {
 	v = v.WithDown(holder)
 
 	// A cluster must also exclude the holder. A fleet skips a member that is down, and lets it catch up later.
-	if !v.Fleet {
+	if !v.Rules().SkipsMembers() {
 		launch.Forget = Union(launch.Forget, []string{holder})
 	}
 
@@ -74,7 +74,7 @@ func (v *View) rollbackNeedsHolder(launch Launch, holder string) bool {
 			return true
 		}
 	}
-	if v.WithinMaxDown(launch.Rollout, launch.By) != nil {
+	if v.Rules().WithinMaxDown(launch.Rollout, launch.By) != nil {
 		return true
 	}
 
@@ -83,7 +83,7 @@ func (v *View) rollbackNeedsHolder(launch Launch, holder string) bool {
 		return true
 	}
 	others := v.Without([]string{holder})
-	return !v.Fleet && others.HasNoSecondVoter()
+	return v.Rules().Replicates() && others.HasNoSecondVoter()
 }
 
 // CarryReservation puts the drain that has reserved an absence into next, the run that is about to start. Any other
@@ -112,7 +112,7 @@ func (v *View) rollsBackBesideHolder() bool {
 	}
 
 	returned := v.Run.Restart.Turn.State != tracking.Restarting
-	return v.Fleet || !returned || slices.Contains(v.Run.Forgotten, holder)
+	return v.Rules().SkipsMembers() || !returned || slices.Contains(v.Run.Forgotten, holder)
 }
 
 // blameHolder adds the holder of a reservation to the wait at a gate of a rollback, if too few members are up.

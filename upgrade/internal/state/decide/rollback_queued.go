@@ -66,7 +66,7 @@ func (v *View) CheckQueuedRollback(target string, excluded []string) error {
 // versionBeforeRun returns the last version that ran on all members before the current run, or "" if none is known.
 func (v *View) versionBeforeRun() string {
 	release := v.Run.Archive.Version
-	if before := v.ranBefore(release); before != "" {
+	if before := v.Rules().ranBefore(release); before != "" {
 		return before
 	}
 

@@ -173,7 +173,7 @@ func (v *View) PossibleRollback() api.StatusRollback {
 		unable := func(id string) bool {
 			return v.takesPartInRollback(id, version, false) && !v.mayRollBack(id, version, v.Irreversible(id))
 		}
-		if !v.Fleet && v.anyMember(unable) { // a fleet skips such members
+		if !v.Rules().SkipsMembers() && v.anyMember(unable) {
 			plan.Incomplete = append(plan.Incomplete, version)
 		}
 	}
@@ -225,7 +225,7 @@ func (v *View) rollbackTarget() string {
 		return run.Back.To
 	}
 	rollingBack := run.Kind == tracking.KindRollback && run.Status == tracking.Working
-	if rollingBack || v.ResumesRollback() || v.rollbackAbandoned() {
+	if rollingBack || v.ResumesRollback() || v.Rules().rollbackAbandoned() {
 		return run.Archive.Version
 	}
 
@@ -275,16 +275,6 @@ func (v *View) targetFromHistoryOrRebuild() string {
 // ResumesRollback reports whether a new rollback request would continue the failed rollback in the record.
 func (v *View) ResumesRollback() bool {
 	return v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Failed && v.anyHas(v.Run.Archive.Version)
-}
-
-// rollbackAbandoned reports whether the run is a rollback that was cancelled or dismissed after it had reached only
-// some of the members. The history would take its target for a release that has stopped halfway.
-func (v *View) rollbackAbandoned() bool {
-	run := &v.Run
-	if run.Status != tracking.None || Succeeded(run) || v.Fleet { // a fleet's record names the target
-		return false
-	}
-	return v.rollbackHasTakenEffect() && v.AnyRuns(run.From)
 }
 
 // AllOnTarget reports whether all reachable members, except those in without, run the current run's target version. It

@@ -104,7 +104,7 @@ func hasReplicaAlarm(r *runstate.Run, version string) bool {
 // ComparesAfterLocalRollback is like ComparesReplicas, for the local member if it has left the version from without a
 // run. from is "" if it has not.
 func (v *View) ComparesAfterLocalRollback(from string) bool {
-	if from == "" || v.Fleet || v.Standalone() {
+	if from == "" || !v.Rules().Replicates() {
 		return false
 	}
 
@@ -120,7 +120,7 @@ func (v *View) ComparesAfterLocalRollback(from string) bool {
 // version.
 func (v *View) ComparesReplicas() bool {
 	run := &v.Run
-	if run.Kind != tracking.KindRollback || v.Fleet || v.Standalone() {
+	if run.Kind != tracking.KindRollback || !v.Rules().Replicates() {
 		return false
 	}
 	if run.Damaged == run.ID {
@@ -169,7 +169,7 @@ func (v *View) differsByRollback(id string) bool {
 }
 
 // failFinishedRollback returns the step that fails a finished rollback because a member has returned to the newer
-// binary, or the zero Step. A fleet's target stays, since members may have caught up with it.
+// binary, or the zero Step.
 func (v *View) failFinishedRollback() Step {
 	if v.Run.Kind != tracking.KindRollback || v.Run.Status != tracking.Finished {
 		return Step{}
@@ -178,13 +178,11 @@ func (v *View) failFinishedRollback() Step {
 	if failure == nil {
 		return Step{}
 	}
-	if v.toleratesLateFailure() {
+	if v.Rules().toleratesLateFailure() {
 		return v.tolerate(*failure)
 	}
 
 	run := v.Draft()
-	if !v.Fleet {
-		run.Ran = []string{run.Archive.Version, run.From} // as after a rollback that has stopped halfway
-	}
+	run.Ran = v.Rules().historyAfterFailedRollback()
 	return v.FailRun(run, failure.Member, failure.Reason, failure.Member+" "+failure.Text)
 }

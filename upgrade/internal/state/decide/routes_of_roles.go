@@ -28,7 +28,7 @@ func (v *View) rolePaths() string {
 // whatever their verdict. It returns nil unless the local member leads a cluster, because only then it has their
 // reports.
 func (v *View) FailingOnOthers() (keys []string) {
-	if !v.Leads() || v.Fleet {
+	if !v.Leads() || !v.Rules().Replicates() {
 		return nil
 	}
 

@@ -2,7 +2,6 @@ package decide
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -27,9 +26,7 @@ func (v *View) finish(done int) Step {
 	run.Ended = v.Now
 	run.Wave.Next = nil
 	run.Archive.Version = v.RunVersion()
-	if v.Fleet {
-		v.setTarget(&run)
-	}
+	v.Rules().setTarget(&run)
 	run.Ran = v.historyWith(run.Archive.Version)
 
 	run.LastState = "done"
@@ -62,7 +59,7 @@ func (v *View) describeFinishedRun(run *runstate.Run) string {
 	if !isRollback {
 		return text + "; it was already running there, nothing was replaced"
 	}
-	if v.Fleet && v.AnyRuns(run.From) {
+	if v.Rules().SkipsMembers() && v.AnyRuns(run.From) {
 		return text // the members that still run the release were skipped
 	}
 	return text + "; no member ran " + run.From + " by then" // they had already rolled back locally
@@ -75,22 +72,16 @@ func (v *View) describeMissingMembers() string {
 	if wave := v.CurrentWave(); len(wave.Failed) > 0 {
 		text += "; failed: " + ListNames(FailedMembers(wave), " ")
 	}
-	if v.Fleet {
-		if skipped := v.describeSkipped(); skipped != "" {
-			text += "; skipped: " + skipped
-		}
-	}
+	return text + v.Rules().describeAbsent()
+}
 
-	// Name the members that became unreachable after their turns.
-	down := v.UnhealthyExcept("")
-	if v.Fleet {
-		// A fleet's unreachable members that had no turn are named above.
-		down = slices.DeleteFunc(down, func(id string) bool { return !v.Finished(id) })
+// describeUnreachable returns the clause of a finished run's final message that names the members in down, which became
+// unreachable after their turns, or "" if there are none.
+func describeUnreachable(down []string) string {
+	if len(down) == 0 {
+		return ""
 	}
-	if len(down) > 0 {
-		text += "; no answer from " + NameMembers(down) + " now"
-	}
-	return text
+	return "; no answer from " + NameMembers(down) + " now"
 }
 
 // FailRun returns the step that ends the run as failed or cancelled, with a summary of the members' versions and advice

@@ -35,7 +35,7 @@ func (v *View) CostOfStop() string {
 	}
 
 	cost := "this stop costs the quorum"
-	if v.Quorumless() {
+	if v.Rules().Quorumless() {
 		cost = "this stop leaves too few servers"
 	}
 	cost += fmt.Sprintf(": %d of %d are left, and %d are needed", othersUp, voters, needed)

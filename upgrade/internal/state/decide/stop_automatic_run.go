@@ -97,13 +97,13 @@ func (v *View) cancelForObjection(run *runstate.Run, why tracking.Waiting) {
 
 // pauseForObjection pauses the draft run on behalf of the update policy, and records why as an objection.
 func (v *View) pauseForObjection(run *runstate.Run, why tracking.Waiting) {
-	PausedForAlarm := v.PausedForAlarm()
-	if PausedForAlarm {
+	pausedForAlarm := v.PausedForAlarm()
+	if pausedForAlarm {
 		run.Analysis.Held = false // a later resume must not count as overruling the alarm
 	}
 
 	// The policy becomes the author of a new pause. It also takes over an alarm's pause, which must outlast the alarm.
-	if run.Wish != tracking.Pause || PausedForAlarm {
+	if run.Wish != tracking.Pause || pausedForAlarm {
 		run.Wish = tracking.Pause
 		run.PausedBy = ByPolicy
 		run.PausedAt = v.Now
@@ -124,7 +124,7 @@ func (v *View) awaitsRestart(m cluster.Member) bool {
 	if turn := v.Run.Turn(id); turn != nil {
 		return beforeRestart(*turn)
 	}
-	if v.Fleet && !m.Healthy {
+	if v.Rules().SkipsMembers() && !m.Healthy {
 		return false // a fleet skips it
 	}
 	return !v.Finished(id) && v.ToleratedFailure(id) == nil

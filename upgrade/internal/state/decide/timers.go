@@ -3,7 +3,6 @@ package decide
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
@@ -47,8 +46,7 @@ func (t *Timers) Observe(now time.Time, v *View) {
 	t.interrupted = false
 
 	t.observeTurns(now, v)
-	t.observeWaits(now, v)
-	t.observeAbsent(now, v)
+	v.Rules().observeWaits(t, now)
 	if v.Run.Restart.InProgress() {
 		t.observeRestart(now, v)
 	}
@@ -71,7 +69,7 @@ func (t *Timers) skipOutage(outage time.Duration, v *View) {
 	t.waits.skip(outage)
 	t.led.skip(outage)
 	t.restart.skip(outage)
-	if v.Fleet { // a fleet skips members based on these timers
+	if v.Rules().SkipsMembers() { // based on these timers
 		t.inState.skip(outage)
 		t.absent.skip(outage)
 	}
@@ -96,22 +94,6 @@ func (t *Timers) observeRestart(now time.Time, v *View) {
 		stage += string(restart.Turn.State)
 	}
 	local.Elapsed = t.restart.track(now, "stage", stage)
-}
-
-// observeAbsent times the missed heartbeats of fleet members that are catching up or restarting.
-func (t *Timers) observeAbsent(now time.Time, v *View) {
-	absent := v.Slots()
-	for _, turn := range v.Run.Turns {
-		if v.Fleet && IsRestarting(turn) {
-			absent = append(absent, turn.Member)
-		}
-	}
-	absent = slices.DeleteFunc(absent, v.Healthy)
-
-	for _, id := range absent {
-		t.absent.track(now, id, id)
-	}
-	maps.DeleteFunc(t.absent, func(id string, _ stopwatch) bool { return !slices.Contains(absent, id) })
 }
 
 // observeTurns updates the timers of the active turns, and deletes those of ended turns.
@@ -156,17 +138,10 @@ func (t *Timers) forgetEndedTurns(v *View) {
 	}
 }
 
-// observeWaits updates the coordinator's timers for staging, gates and outstanding checks. In t.waits, the key "" times
+// observeWaits updates the coordinator's timers for gates and outstanding checks. In t.waits, the key "" times
 // the run's own wait, and each member ID the wait for that member's checks.
 func (t *Timers) observeWaits(now time.Time, v *View) {
-	// A fleet's staging makes progress whenever the number of members with the release changes.
-	if v.Fleet && v.Leads() && v.Run.Status == tracking.Staging {
-		_, holding := v.countHolders()
-		t.waits.track(now, "", fmt.Sprint(v.Run.ID, holding))
-		return
-	}
-
-	// The other timers run only while this member coordinates. A pause or a halt resets them.
+	// These timers run only while this member coordinates. A pause or a halt resets them.
 	coordinates := v.Leads() && v.Run.Status == tracking.Working
 	suspended := v.Run.Fleet.Halted != "" || v.Run.Wish == tracking.Pause
 	if !coordinates || suspended {

@@ -56,17 +56,10 @@ func (v *View) tolerates(turn tracking.Turn, reason string) bool {
 	if turn.Budget == 0 {
 		return false // the member was excluded during its turn
 	}
-	if !v.Fleet && v.reverted(turn.Member) != nil {
-		return false // the member has lost its new binary after acceptance
-	}
-
-	switch reason {
-	case reasons.NoWayBack, reasons.LeaderFailed:
+	if reason == reasons.NoWayBack || reason == reasons.LeaderFailed {
 		return false // the member still runs the faulty release
-	case reasons.MemberTimeout, reasons.RemovedByTheCluster:
-		return v.Fleet // the member might still restart, which only a fleet tolerates
 	}
-	return true
+	return v.Rules().toleratesFailure(turn.Member, reason)
 }
 
 // belowMaxFailures reports whether the run can tolerate another failed member.

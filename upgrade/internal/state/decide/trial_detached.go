@@ -104,7 +104,7 @@ func (v *View) withholdCheck(trial Trial) Step {
 
 // waitForOwnTrial returns the step of a member that is not ready for the run, because its earlier trial goes on.
 func (v *View) waitForOwnTrial(trial Trial) Step {
-	if v.Fleet {
+	if v.Rules().SkipsMembers() {
 		return Step{} // a fleet continues without this member
 	}
 	if v.Run.Waiting != nil {
@@ -181,7 +181,7 @@ func (v *View) stillOnTrial() string {
 // "may be". It returns "" if the message does not mention the member.
 func (v *View) trialVerbOfTurn(turn tracking.Turn) string {
 	_, isMember := v.MemberOf(turn.Member)
-	leftFleet := v.Fleet && !isMember
+	leftFleet := !isMember && v.Rules().SkipsMembers()
 	if turn.State == tracking.TurnFailed || leftFleet {
 		return ""
 	}

@@ -165,7 +165,7 @@ func (v *View) lateFailure() *runstate.Failure {
 	}
 
 	// Look for a new failure in the leader's role first, then for a member that has lost its new binary.
-	if failure := v.leaderFailure(); failure != nil {
+	if failure := v.Rules().leaderFailure(); failure != nil {
 		return failure
 	}
 
@@ -190,7 +190,7 @@ func (v View) noteLateFailure() Step {
 	if failure == nil {
 		return Step{}
 	}
-	if v.toleratesLateFailure() {
+	if v.Rules().toleratesLateFailure() {
 		return v.tolerate(*failure)
 	}
 
@@ -214,9 +214,4 @@ func (v *View) recreatedTurn(member string) tracking.Turn {
 		Digest:  result.Program,
 		From:    v.Run.From,
 	}
-}
-
-// toleratesLateFailure reports whether MaxFailures covers one more member that has lost its binary after acceptance.
-func (v *View) toleratesLateFailure() bool {
-	return v.Fleet && v.CurrentWave().Number > 1 && v.belowMaxFailures()
 }

@@ -139,15 +139,7 @@ func (v *View) historyWith(version string) []string {
 		return history
 	}
 
-	// A fleet's rollback undoes the release Run.From. If the history has that release as the predecessor, keep it, so
-	// that a version from a machine image does not take its place.
-	fleetRollback := v.Fleet && v.Run.Kind == tracking.KindRollback
-	if fleetRollback && v.Run.From == Before(history, version) {
-		return []string{v.Run.From, version}
-	}
-
-	// If version is a release beyond a fleet's target, its predecessor is the version that it has replaced.
-	if ahead, replaced := v.aheadOfTarget(); ahead == version && replaced != "" {
+	if replaced, known := v.Rules().predecessorOf(version); known {
 		return []string{replaced, version}
 	}
 

@@ -233,7 +233,7 @@ func TestRanOnAllButOne(t *testing.T) {
 		t.Errorf("version before the run %q, want 1", got)
 	}
 
-	run := v.grant().Run
+	run := v.Rules().grant().Run
 	waitsForM3 := run.Waiting != nil && slices.Equal(run.Waiting.Because, []string{"m3"})
 	if run.Turn("m3") != nil || !waitsForM3 {
 		t.Errorf("turns %+v and wait %+v, want no turn for the unreachable m3, and a wait for it",

@@ -41,7 +41,8 @@ type View struct {
 	// Libraries holds the library versions of the members that have just been asked, by ID. See [View.Library].
 	Libraries map[string]string
 
-	// Fleet reports whether the members are identical replicas that may join and leave at any time.
+	// Fleet reports whether the members are identical replicas that may join and leave at any time. It selects
+	// the [Rules], and no decision reads it otherwise.
 	Fleet bool
 	// MinAvailable is the number of other fleet members that must serve while one restarts.
 	MinAvailable int

@@ -30,7 +30,7 @@ func TestMethodsDoNotAssignToTheirView(t *testing.T) {
 	}
 }
 
-// viewPointerMethods parses the package without its tests, and returns the methods whose receiver is *View.
+// viewPointerMethods parses the package without its tests, and returns the methods whose receiver points to a View.
 func viewPointerMethods(t *testing.T, files *token.FileSet) (methods []*ast.FuncDecl) {
 	names, _ := filepath.Glob("*.go")
 	for _, name := range names {
@@ -45,7 +45,11 @@ func viewPointerMethods(t *testing.T, files *token.FileSet) (methods []*ast.Func
 
 		for _, decl := range file.Decls {
 			f, ok := decl.(*ast.FuncDecl)
-			if ok && f.Recv != nil && types.ExprString(f.Recv.List[0].Type) == "*View" {
+			if !ok || f.Recv == nil || len(f.Recv.List[0].Names) == 0 {
+				continue
+			}
+			switch types.ExprString(f.Recv.List[0].Type) {
+			case "*View", "fleetRules", "quorumRules":
 				methods = append(methods, f)
 			}
 		}

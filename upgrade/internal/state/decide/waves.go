@@ -2,7 +2,6 @@ package decide
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
@@ -42,13 +41,7 @@ func (v *View) endInWave(r *runstate.Run) {
 // HoldsQuorum reports whether member id is a voter in a cluster that needs a quorum.
 func (v *View) HoldsQuorum(id string) bool {
 	m, _ := v.MemberOf(id)
-	return v.neededForQuorum(m)
-}
-
-// neededForQuorum reports whether m is a voter in a cluster that needs a quorum, rather than a configured minimum of
-// members.
-func (v *View) neededForQuorum(m cluster.Member) bool {
-	return !v.Fleet && m.Voter && m.MinAvailable == 0
+	return v.Rules().neededForQuorum(m)
 }
 
 // NeedsExclusiveTurn reports whether no other turn may be active during that of member id. See isExclusive.
@@ -59,7 +52,7 @@ func (v *View) NeedsExclusiveTurn(id string) bool {
 
 // isExclusive reports whether no other turn may be active during that of m, because m is the leader or counts toward a
 // quorum.
-func (v *View) isExclusive(m cluster.Member) bool { return m.Leader || v.neededForQuorum(m) }
+func (v *View) isExclusive(m cluster.Member) bool { return m.Leader || v.Rules().neededForQuorum(m) }
 
 // waveCapacity returns how many more turns the current wave can take now. A turn that ends without a result, as when
 // its member leaves, frees its place.
@@ -133,7 +126,7 @@ func (v *View) grantAmong(due []string, laterCount, doneCount, total int) Step {
 func (v *View) inFinalTurnOrder(free []string) (ordered []string, extendsCanary bool) {
 	ordered = v.deferredLast(free)
 	ordered = v.byZone(ordered)
-	ordered = v.byFitness(ordered)
+	ordered = v.Rules().byFitness(ordered)
 	return v.nextCanary(ordered)
 }
 
@@ -149,7 +142,7 @@ func (v View) grantToAdmitted(candidates []string, batch grantBatch) (step Step,
 		}
 
 		// After a refusal, only a fleet member that is already down may still pass.
-		if refusal != nil && !v.isDownInFleet(id) {
+		if refusal != nil && !v.Rules().restartsWhileDown(id) {
 			continue
 		}
 		if wait := v.admissionGate(id); wait != nil {
@@ -175,7 +168,7 @@ func (v View) grantToAdmitted(candidates []string, batch grantBatch) (step Step,
 	if lastGranted < 0 {
 		return Step{}, refusal
 	}
-	v.announce(&v.Run, candidates[lastGranted+1:]) // let the next members know that their turns are near
+	v.Rules().announce(&v.Run, candidates[lastGranted+1:]) // let the next members know that their turns are near
 	return writeRun(v.Run), nil
 }
 
@@ -207,16 +200,10 @@ func (v *View) mayJoinActiveTurns(id string) bool {
 	return v.waveCapacity() > 0 && !v.NeedsExclusiveTurn(id)
 }
 
-// isDownInFleet reports whether id is a member of a fleet that already counts as down.
-func (v *View) isDownInFleet(id string) bool {
-	return v.Fleet && v.outage().down[id]
-}
-
 // noteSharedVersion adds the version that all participants run, if there is one, to the history of run, before a grant
-// changes that. A fleet does so only at the first grant of an upgrade: later, new machines may run any version.
+// changes that.
 func (v *View) noteSharedVersion(run *runstate.Run) {
-	firstGrant := NoTurnGranted(run) && run.RetryOf == ""
-	if v.Fleet && !firstGrant {
+	if !v.Rules().versionsShowHistory(run) {
 		return
 	}
 	run.Ran = v.historyWith(v.sharedVersion(v.participantIDs()))
@@ -231,8 +218,8 @@ func (v *View) beginWave(run *runstate.Run, first string, batch grantBatch) {
 	// The current wave goes on while it has places left. Only the leader does not join a wave in which others have had
 	// their turns.
 	wave := v.CurrentWave()
-	IsLeader := v.IsLeader(first)
-	leaderNeedsOwnWave := IsLeader && wave.Ended > 0
+	isLeader := v.IsLeader(first)
+	leaderNeedsOwnWave := isLeader && wave.Ended > 0
 	if wave.Ended < wave.Size && !leaderNeedsOwnWave {
 		return
 	}
@@ -240,22 +227,22 @@ func (v *View) beginWave(run *runstate.Run, first string, batch grantBatch) {
 	wave.Number++
 	wave.Ended = 0
 	wave.Size = rollout.Size(v.rollout(), wave.Number, batch.all)
-	if IsLeader {
+	if isLeader {
 		wave.Size = 1
 	}
 	run.Wave = wave
 
 	if v.InWaves() { // only a run with concurrent turns shows its waves in the transcript
-		v.logWaveStart(run, IsLeader, batch)
+		v.logWaveStart(run, isLeader, batch)
 	}
 }
 
-// logWaveStart adds the transcript line for run.Wave, which has just begun. IsLeader is true for the leader's own wave.
-func (v *View) logWaveStart(run *runstate.Run, IsLeader bool, batch grantBatch) {
+// logWaveStart adds the transcript line for run.Wave, which has just begun. isLeader is true for the leader's own wave.
+func (v *View) logWaveStart(run *runstate.Run, isLeader bool, batch grantBatch) {
 	wave := run.Wave
 	members := humanize.Count(min(wave.Size, batch.remaining), "member", "members")
 	switch {
-	case IsLeader && !v.Standalone():
+	case isLeader && !v.Standalone():
 		members = "the leader"
 	case wave.Number == 1:
 		members += ", the canary"
@@ -265,10 +252,6 @@ func (v *View) logWaveStart(run *runstate.Run, IsLeader bool, batch grantBatch) 
 
 // grantTo adds a turn for member to run. wentEarlier of the run's total members have had their turns before it.
 func (v *View) grantTo(run *runstate.Run, member string, wentEarlier, total int) {
-	if v.Fleet {
-		v.noteGrant(&run.Fleet, v.RunningVersion(member))
-	}
-
 	if len(run.Turns) == 0 { // once for each wave
 		run.RolePaths = v.rolePaths()
 	}
@@ -296,28 +279,5 @@ func (v *View) grantTo(run *runstate.Run, member string, wentEarlier, total int)
 	run.LastState = text
 	run.Add(v.Now, member, "member.granted", text)
 
-	v.beginLeaderTrial(run, member)
-}
-
-// A fleet member learns of its grant with its next heartbeat, whose interval grows with the fleet: it is 42 seconds for
-// 10,000 members on PostgreSQL. A large fleet's run therefore announces the next members in advance.
-const (
-	announceFrom  = 300 // only in fleets with more members than this
-	announceShare = 40  // one member in this many is announced
-)
-
-// announce lists the first members of waiting in r.Wave.Next, so that in a large fleet they can poll for their grants.
-func (v View) announce(r *runstate.Run, waiting []string) {
-	if !v.Fleet || !v.InWaves() || len(v.Members) <= announceFrom {
-		return
-	}
-	count := min(len(waiting), len(v.Members)/announceShare)
-	r.Wave.Next = slices.Clone(waiting[:count])
-}
-
-// ComesNext reports whether the run lists the local member among those that will soon get a turn. Such a member polls
-// for its grant, rather than waiting for its next heartbeat.
-func (v *View) ComesNext() bool {
-	advances := v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
-	return advances && slices.Contains(v.CurrentWave().Next, v.Self)
+	v.Rules().noteGrant(run, member)
 }

@@ -76,7 +76,7 @@ func leaderTrialAhead(v *decide.View) bool {
 	if v.Run.Status != tracking.Working || !decide.HasLeaderTrial(&v.Run) {
 		return false
 	}
-	if v.Fleet || v.HasNoSecondVoter() {
+	if !v.Rules().Replicates() || v.HasNoSecondVoter() {
 		return false
 	}
 

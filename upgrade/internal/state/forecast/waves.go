@@ -47,7 +47,7 @@ func dueMembers(v *decide.View) []string {
 			return false
 		}
 
-		skipped := v.Fleet && !v.Healthy(id)
+		skipped := v.Rules().SkipsMembers() && !v.Healthy(id)
 		return !skipped
 	})
 }
@@ -59,7 +59,7 @@ func PlannedWaves(v *decide.View, rules tracking.Rules, due []string) *api.Waves
 		return nil
 	}
 
-	skipped := func(id string) bool { return v.Fleet && !v.CanTakePart(id) }
+	skipped := func(id string) bool { return v.Rules().SkipsMembers() && !v.CanTakePart(id) }
 	due = slices.DeleteFunc(slices.Clone(due), skipped)
 	return predict(v, rules, runstate.Wave{}, due)
 }
@@ -201,7 +201,7 @@ func maxConcurrent(v *decide.View, rules tracking.Rules) (turns int, why string)
 	// A minimum of available servers applies only where there is no quorum, and AllowOutage waives it.
 	mustStayUp := configuredMinAvailable(v)
 	byMinAvailable := math.MaxInt
-	if v.Quorumless() && !rules.AllowOutage {
+	if v.Rules().Quorumless() && !rules.AllowOutage {
 		voters, _ := v.Voters()
 		byMinAvailable = voters - down - mustStayUp
 	}

@@ -19,7 +19,7 @@ func HealthCheck(v *decide.View) api.Check {
 		Title:    "All members answer.",
 		Why:      "a run starts only when every member answers: taking another one down could cause an outage",
 	}
-	if v.Fleet {
+	if v.Rules().SkipsMembers() {
 		check.Severity = api.Warning
 		check.Skippable = true
 		check.Why = "a member that has missed its heartbeats is skipped, and catches up when it returns"
@@ -73,7 +73,7 @@ func LeaderCheck(v *decide.View) api.Check {
 // skipped.
 func QuorumChecks(v *decide.View, allowed bool) []api.Check {
 	voters, needed := v.Voters()
-	quorumless := v.Quorumless()
+	quorumless := v.Rules().Quorumless()
 
 	check := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass}
 	if quorumless {
@@ -84,7 +84,7 @@ func QuorumChecks(v *decide.View, allowed bool) []api.Check {
 		check.Why = "without a quorum the cluster accepts no writes"
 	}
 
-	indispensable := v.Indispensable()
+	indispensable := v.Rules().Indispensable()
 	if len(indispensable) == 0 {
 		return []api.Check{check}
 	}

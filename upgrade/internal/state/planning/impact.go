@@ -20,16 +20,16 @@ func ClientImpact(v *decide.View, turns []api.PlanStep, atOnce int, method strin
 	}
 	impact := []string{describeAPIDowntime(v, turns, atOnce, method)}
 
-	indispensable := slices.DeleteFunc(v.Indispensable(down...), func(id string) bool { return !restarts[id] })
+	indispensable := slices.DeleteFunc(v.Rules().Indispensable(down...), func(id string) bool { return !restarts[id] })
 	if len(indispensable) > 0 {
-		if len(down) > 0 && !v.Quorumless() {
+		if len(down) > 0 && !v.Rules().Quorumless() {
 			impact = append(impact, "without "+decide.NameMembers(down)+", each restart of a voter stops writes")
 		}
 		return append(impact, describePlannedOutages(v, indispensable)...) // the lesser effects are then irrelevant
 	}
 
 	leader := v.Leader()
-	if restarts[leader] && !v.Quorumless() { // only writes to a quorum need the leader
+	if restarts[leader] && !v.Rules().Quorumless() { // only writes to a quorum need the leader
 		if cannotTransfer {
 			impact = append(impact, leader+" cannot transfer leadership: "+
 				"no writes from its exit until a new leader is elected or it is back")
@@ -84,7 +84,7 @@ func describeAPIDowntime(v *decide.View, turns []api.PlanStep, atOnce int, metho
 // describeRestartOutage returns the sentence about the outage during the restart of the indispensable member id.
 func describeRestartOutage(v *decide.View, id string) string {
 	text := "no writes from " + id + "'s exit to its return"
-	if v.Quorumless() {
+	if v.Rules().Quorumless() {
 		text = "too few servers from " + id + "'s exit to its return"
 	}
 
@@ -100,7 +100,7 @@ func describeFaultTolerance(v *decide.View, atOnce int, down []string) string {
 	restarting := 1
 	during := "a voter restarts"
 	switch {
-	case atOnce > 1 && v.Quorumless():
+	case atOnce > 1 && v.Rules().Quorumless():
 		restarting = atOnce
 		during = fmt.Sprintf("%d servers restart", atOnce)
 	case v.Fleet:
@@ -112,7 +112,7 @@ func describeFaultTolerance(v *decide.View, atOnce int, down []string) string {
 	if spare > 0 {
 		return fmt.Sprintf("while %s, the cluster tolerates the failure of %d more", during, spare)
 	}
-	if v.Quorumless() {
+	if v.Rules().Quorumless() {
 		return "while " + during + ", no other failure is tolerated: too few would be up until one is back"
 	}
 	return "while " + during + ", no other failure is tolerated: writes would stop until one is back"

@@ -59,7 +59,7 @@ func OrderReason(v *decide.View, m cluster.Member, withQuorum, cannotTransfer bo
 	if up <= needed {
 		return "not leading"
 	}
-	if v.Quorumless() {
+	if v.Rules().Quorumless() {
 		return fmt.Sprintf("not leading; %d of %d servers must be up", needed, voters)
 	}
 	return fmt.Sprintf("not leading; needs %d voters, has %d", needed, up)

@@ -20,7 +20,7 @@ func Waiting(v *decide.View) *tracking.Waiting {
 
 	// The turn may end before the recorded deadline. The record must not change, so a copy shows that.
 	shown := *wait
-	if left, ok := v.LostMemberTimeLeft(*turn); ok {
+	if left, ok := v.Rules().LostMemberTimeLeft(*turn); ok {
 		shown.Until = v.Now.Add(left)
 		shown.Owner = "when the rollback stops waiting for " + turn.Member
 		return &shown
@@ -63,7 +63,7 @@ func autoRollbackAt(v *decide.View, turn tracking.Turn) time.Time {
 // turnDeadline returns the next deadline of turn for the status: its timeout, or the automatic rollback if that comes
 // first.
 func turnDeadline(v *decide.View, turn tracking.Turn) time.Time {
-	if left, ok := v.LostMemberTimeLeft(turn); ok {
+	if left, ok := v.Rules().LostMemberTimeLeft(turn); ok {
 		return v.Now.Add(left)
 	}
 

@@ -169,7 +169,7 @@ func showMemberWithoutTurn(v *decide.View, status *api.StatusMember, m cluster.M
 	}
 
 	// A fleet's run finishes without the members that it has skipped, or that joined later.
-	missedRun := v.Fleet && run.Status == tracking.Finished
+	missedRun := v.Rules().SkipsMembers() && run.Status == tracking.Finished
 	if missedRun || atTarget(v, id, status.Program) {
 		status.State = string(tracking.Skipped)
 		return

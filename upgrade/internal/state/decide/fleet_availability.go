@@ -1,0 +1,94 @@
+package decide
+
+import (
+	"fmt"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+	"github.com/leaderlast/leaderlast/upgrade/api"
+)
+
+// This file answers which members a fleet can spare: any, as long as MinAvailable others serve.
+
+func (fleetRules) unhealthyAtGate(string) *tracking.Waiting { return nil }
+
+func (v fleetRules) tooFewUp(gate, member string) *tracking.Waiting {
+	return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
+}
+
+func (v fleetRules) countsAsInService(member cluster.Member) bool { return v.serves(member) }
+
+func (v fleetRules) restartsWhileDown(id string) bool { return v.outage().down[id] }
+
+// exemptFromMaxDown returns how many unreachable members do not count toward Rollout.MaxDown: the one that vanished in
+// its rollback turn and, in an automatic rollback during the bake time, those that have had no turn.
+func (v fleetRules) exemptFromMaxDown() int {
+	unattended := isBakeTime(v.Run.By)
+	vanished := v.CurrentWave().Lost
+
+	exempt := 0
+	for _, id := range v.outage().order {
+		if v.Healthy(id) || v.Run.Turn(id) != nil {
+			continue
+		}
+
+		hadNoTurn := v.TurnResult(id) == nil && v.ToleratedFailure(id) == nil
+		switch {
+		case id == vanished:
+			exempt++
+		case unattended && hadNoTurn:
+			exempt++
+		}
+	}
+	return exempt
+}
+
+// WithinMaxDown also limits how many members an automatic update may skip.
+func (v fleetRules) WithinMaxDown(settings tracking.Rollout, by string) error {
+	if isBakeTime(by) {
+		return nil // an automatic rollback in a bake time has no operator who could relax the limit
+	}
+	if v.outageAfterMigration() {
+		return nil // no member serves anyway
+	}
+	if by == ByPolicy { // an automatic update
+		if err := v.checkSkipLimit(settings); err != nil {
+			return err
+		}
+	}
+	return v.checkUnreachable(settings)
+}
+
+func (v fleetRules) minimumUp() int { return v.MinAvailable }
+
+func (fleetRules) neededForQuorum(cluster.Member) bool { return false }
+
+func (fleetRules) Quorumless() bool { return true }
+
+// Indispensable returns all members or none, because they are interchangeable.
+func (v fleetRules) Indispensable(down ...string) []string {
+	if len(v.Members)-len(down) <= v.MinAvailable {
+		return memberIDs(v.Members)
+	}
+	return nil
+}
+
+// checkStart returns a refusal if too few fleet members are up for any of them to restart.
+func (v fleetRules) checkStart(launch Launch, _ []string) error {
+	up := len(MemberIDsWhere(v.Members, v.Healthy))
+	if isBakeTime(launch.By) && up < len(v.Members) {
+		return nil // the gates wait for the eviction, after which fewer may have to serve
+	}
+	if launch.AllowOutage || up > v.MinAvailable || v.outageAfterMigration() {
+		return nil
+	}
+
+	return &api.Refusal{
+		Kind:   api.NotReady,
+		Reason: reasons.QuorumAtRisk,
+		Message: fmt.Sprintf("too few servers would be up while one restarts: %d of %d, but %d are required",
+			up-1, len(v.Members), v.MinAvailable),
+		Remedy: "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait",
+	}
+}
