@@ -55,6 +55,8 @@
 //
 //	service                       code shared by httpserver and daemon: directory, defaults, command socket, Health
 //
+//	requests                      the work of operators' requests: checks, plans, staging, starts, rollbacks, the status
+//
 //	run/turn                      the steps of this member's own turn, its report, and judging a binary on trial
 //	run/staging                   which releases are accepted; receiving, serving and removing archives; free space
 //	run/rolling                   rolling restarts, also into a packaged binary, and drains

@@ -107,28 +107,18 @@
 // # Source files
 //
 // DESIGN.md describes the architecture, and the module's root doc.go lists the packages. This package contains the
-// public types, the control loop of one member, and a file for each operator request:
+// public types, the control loop of one member, and the entry to each operator request:
 //
 //	probe_and_boot.go           Probe and Boot; NoWayBack is in no_way_back.go
 //	config.go                   the settings; config_defaults.go validates them and applies the defaults
 //	orchestrator.go             the Orchestrator, and New
 //	wiring.go                   how New creates the components of the engine; see also handover_wiring.go
 //	loop.go                     Run: observe, decide (loop_decide.go), and take one step
-//	stage.go, start_and_retry.go, pause_and_resume.go, rollback_request.go, commit.go, cancel_and_unstage.go,
-//	check.go, plan.go, status.go
-//	                            the requests; History is in record.go
-//	stage_admit_upload.go       whether an upload may proceed
-//	rollback_*.go               the target of a rollback, and the members that take part
-//	check_*.go                  the checks of the cluster, of a run in progress and of an older version
-//	status_*.go                 members, next actions, failed output, and the status in an outage (see quorum_loss.go)
-//	start_run.go                code shared by Start, Retry and Rollback, with new_run.go and check_before_run.go
-//	forget_members.go           excluding a member from a run in progress
+//	request_*.go                the requests, whose work is in internal/requests; History is in record.go
 //	feed_options_and_wiring.go  the settings of automatic updates
 //	installation.go             the name of the sender in notifications
 //	catchup_and_outdated.go     keeping an outdated binary off the data of its fleet
 //	fleet*.go                   the Fleet interface, and its connection to the engine
-//	fetch_by_wave.go            staging and checks when members fetch the release wave by wave
-//	validate_waves.go           the settings of waves, and their part of a plan
+//	validate_waves.go           the settings of waves
 //	answer_peers.go             responses to other members
-//	health_check.go             Healthy, for a load balancer
 package upgrade

@@ -96,7 +96,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	s.Bake = o.bake.Status()
 	s.Feed = o.feed.Snapshot()
 	s.Analysis = o.canary.Result()
-	s.RolledBack = statusof.RolledBackLate(&cached.run, []peerapi.Report{o.ownSetback()})
+	s.RolledBack = statusof.RolledBackLate(&cached.run, []peerapi.Report{o.requests.OwnSetback()})
 	if cached.rollbackDismissed {
 		s.Bake = nil
 	}
@@ -105,7 +105,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	s.CertificateExpiry = expiry.At
 	s.CertificateDue = expiry.Due
 
-	localReport := o.ownAlarms()
+	localReport := o.requests.OwnAlarms()
 	s.Alarms = append(decide.RunAlarms(&cached.run), situation.MemberAlarms(&localReport)...)
 
 	// NotServing and MinAvailable are defined only for a fleet. A drain takes precedence over any other reason.
@@ -144,11 +144,11 @@ func (o *Orchestrator) updateSnapshot(v *decide.View) {
 	if last := v.Reports[o.self].Last; last != nil {
 		s.Last = &SnapshotTurn{Run: last.Run, State: last.State, Took: last.Took, Away: last.Away}
 	}
-	s.Expected = o.ownDrift(v)
+	s.Expected = o.requests.OwnDrift(v)
 
 	// Between runs, the loop does not know whether other members still run the failed release.
 	if v.Standalone() && !v.Fleet {
-		s.rollbackDismissed = dismissed(v, o.bake.Status(), o.ownSetback())
+		s.rollbackDismissed = o.requests.RollbackDismissed(v)
 	}
 	o.snapshot.Store(s)
 }

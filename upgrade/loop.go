@@ -135,7 +135,7 @@ func (o *Orchestrator) startMonitors(ctx context.Context) (await func()) {
 	go o.notices.WatchDamage(ctx, func() []api.Alarm { return o.Snapshot().Alarms })
 	go o.notices.WatchLocal(ctx, func() (runstate.Run, *tracking.Waiting) {
 		run := o.lastRun()
-		return run, localWait(o.life, o.shortage.Load(), &run)
+		return run, o.localWait(&run)
 	})
 
 	return func() {
@@ -474,4 +474,27 @@ func (o *Orchestrator) noteShortage(err error) {
 		Message: o.self + " cannot continue: " + err.Error(),
 		Do:      advice,
 	})
+}
+
+// localWait returns, for the status and notifications, an obstacle that this member cannot write to the shared record:
+// its control loop hangs, or it lacks disk space or file descriptors during the run r. It returns nil if
+// there is none.
+func (o *Orchestrator) localWait(r *runstate.Run) *tracking.Waiting {
+	if stall, since := o.life.Stalled(); stall != nil {
+		return &tracking.Waiting{
+			Reason:  stall.Reason,
+			Member:  stall.Member,
+			Because: []string{stall.Member},
+			Since:   since,
+			Message: stall.Message,
+			Do:      stall.Remedy,
+		}
+	}
+
+	shortage := o.shortage.Load()
+	if shortage == nil || !decide.UnderWay(r) {
+		return nil
+	}
+	own := *shortage
+	return &own
 }

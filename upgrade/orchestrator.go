@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
+	"github.com/leaderlast/leaderlast/upgrade/internal/requests"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/autoupdate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/fleet"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
@@ -71,17 +72,14 @@ type Orchestrator struct {
 
 	fleet *fleet.Member // nil without Config.Fleet
 
+	// requests does the work of the operators' requests, with all of the above.
+	requests *requests.Handler
+
 	// The state of the loop.
 	timers   *timers
 	snapshot atomic.Pointer[cachedState]      // written by New, and then only by the loop
 	shortage atomic.Pointer[tracking.Waiting] // set if the last step lacked disk space or descriptors
 
-	seen atomic.Pointer[sighting] // the last read of the record, by the loop or for a request
-
-	// The state of operator requests. Machine checks have their own queue because other members request them: with one
-	// queue, two members that check the cluster at the same time would wait for each other.
-	starting                     chan struct{} // held while a run is being started
-	clusterChecks, machineChecks *checkQueue
 }
 
 // New returns an [Orchestrator] for c, which does nothing until you call [Orchestrator.Run]. It returns an error if c
@@ -116,16 +114,13 @@ func New(c Config) (*Orchestrator, error) {
 	}
 
 	o := &Orchestrator{
-		c:             c,
-		self:          string(c.Cluster.Self()),
-		started:       started,
-		asOld:         asOld,
-		old:           oldproc.Find(started.Program, started.Barrier().Dir),
-		fleet:         fleetMember,
-		timers:        new(timers),
-		starting:      make(chan struct{}, 1),
-		clusterChecks: newCheckQueue(),
-		machineChecks: newCheckQueue(),
+		c:       c,
+		self:    string(c.Cluster.Self()),
+		started: started,
+		asOld:   asOld,
+		old:     oldproc.Find(started.Program, started.Barrier().Dir),
+		fleet:   fleetMember,
+		timers:  new(timers),
 	}
 	o.old.Sockets = c.Restart.Control
 	o.buildComponents(fleetRecord)

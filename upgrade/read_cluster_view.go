@@ -2,12 +2,10 @@ package upgrade
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
-	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
@@ -20,8 +18,8 @@ func (o *Orchestrator) observe(ctx context.Context) (decide.View, error) {
 	})
 }
 
-// readOrRefuse calls read, but gives up after a while if this process has never caught up with a leader. The store would
-// wait for an election, which in a cold start needs the operator.
+// readOrRefuse calls read, but gives up after a while if this process has never caught up with a leader. The store
+// would wait for an election, which in a cold start needs the operator.
 func readOrRefuse[T any](ctx context.Context, o *Orchestrator, read func(context.Context) (T, error)) (T, error) {
 	if o.fleet != nil || o.health.CaughtUp(ctx, 0) {
 		return read(ctx)
@@ -32,7 +30,7 @@ func readOrRefuse[T any](ctx context.Context, o *Orchestrator, read func(context
 	result, err := read(limited)
 	timedOut := limited.Err() != nil && ctx.Err() == nil
 	if err != nil && timedOut {
-		return result, o.catchingUp()
+		return result, o.requests.CatchingUp()
 	}
 	return result, err
 }
@@ -58,7 +56,7 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 		v.Local.Digest = string(digest)
 	}
 
-	o.remember(&v)
+	o.requests.Remember(&v)
 	v.Now = time.Now().UTC()
 
 	// Each component fills its fields of v.Local under its own lock, so the result is not atomic. That is safe:
@@ -93,48 +91,11 @@ func (o *Orchestrator) standing() runstate.Standing {
 	return s
 }
 
-// update calls edit with a fresh view and writes the run that it returns, retrying after conflicts. A nil run writes
-// nothing. See record.Record.Request.
-func (o *Orchestrator) update(ctx context.Context, edit func(decide.View) (*runstate.Run, error)) error {
-	return o.record.Request(ctx, o.observe, edit)
-}
-
 // probeUnhealthy directly queries the members that the membership reports as unhealthy, because it may not have noticed
 // their recovery yet. It marks one as healthy in v if counts returns true for its report, and returns the IDs of the
 // others that respond.
 func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, counts func(peerapi.Report) bool) []string {
 	return o.peers.ProbeUnhealthy(ctx, v, o.Internal().PeerReport, counts)
-}
-
-// askVersions asks the members which binaries they run and keep, updates v.Reports, and returns the responses by member
-// ID. See peer.Others.Versions. The local member also adds the crashes that it has yet to report.
-func (o *Orchestrator) askVersions(ctx context.Context, v *decide.View) map[string]peerapi.Report {
-	own := v.Reports[v.Self]
-	own.Keeps = o.binaries.Kept()
-	if crashes := o.bake.CrashVerdict(v); decide.IsNewFinding(&v.Run, crashes) {
-		own.Analysis = crashes
-		own.AnalysisOf = own.Boot
-	}
-	v.Reports[v.Self] = own
-
-	return o.peers.Versions(ctx, v)
-}
-
-// alarms returns the alarms in v, in this member's state, and in answers, the reports of the other members.
-func (o *Orchestrator) alarms(v *decide.View, answers map[string]peerapi.Report) []api.Alarm {
-	all := map[string]peerapi.Report{o.self: o.ownAlarms()}
-	maps.Copy(all, answers)
-	return v.Alarms(all)
-}
-
-// ownAlarms returns the fields of this member's report that can hold an alarm.
-func (o *Orchestrator) ownAlarms() peerapi.Report {
-	return peerapi.Report{
-		Member:  o.self,
-		Version: o.started.Identity.Version,
-		Bake:    o.bake.Status(),
-		Damaged: o.integrity.Damaged(),
-	}
 }
 
 // timers wraps decide.Timers with the real clock and a lock, because the loop and the requests share it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
@@ -30,6 +31,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
+	"github.com/leaderlast/leaderlast/upgrade/internal/requests"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/autoupdate"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/departure"
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/rolling"
@@ -73,6 +75,7 @@ func (o *Orchestrator) buildComponents(fleetRecord *record.Fleet) {
 	o.buildRun(machine)
 	o.buildBake()
 	o.feed = o.newFollower(o.notices)
+	o.buildRequests()
 }
 
 // buildMember creates the components that access the record, the other members and the application's hooks.
@@ -345,6 +348,69 @@ func (o *Orchestrator) buildBake() {
 		Peers:         o.peers,
 		Notices:       o.notices,
 		Log:           o.c.Logger,
+	})
+}
+
+// buildRequests creates the component that carries out the requests of operators. It needs all other components.
+func (o *Orchestrator) buildRequests() {
+	c := &o.c
+
+	// Clients need to know of a long Stop hook, because this member may be unreachable while it stops. That applies
+	// only to a restart without overlap, in which no other process serves meanwhile.
+	var longStop time.Duration
+	if c.Stop != nil && c.StopTimeout > defaultStopTimeout && !c.Restart.Overlaps {
+		longStop = c.StopTimeout
+	}
+
+	o.requests = requests.New(requests.Config{
+		Self:    o.self,
+		Zone:    c.Zone,
+		Started: o.started,
+		Cluster: c.Cluster,
+		Log:     c.Logger,
+
+		Rules:      c.rules(),
+		Rollout:    c.Rollout,
+		BakeTime:   c.BakeTime,
+		SkipChecks: c.SkipChecks,
+
+		Restart:       c.Restart,
+		LongStop:      longStop,
+		MaxArchive:    o.MaxArchive(),
+		Disabled:      c.disabledBy,
+		Packaged:      o.isPackaged(),
+		Drains:        c.Drain != nil,
+		Startable:     c.Startable != nil,
+		NoRollback:    c.StartLimit < 0,
+		AllowUnsigned: c.AllowUnsigned,
+
+		Life:      o.life,
+		Record:    o.record,
+		Health:    o.health,
+		Peers:     o.peers,
+		Events:    o.events,
+		Binaries:  o.binaries,
+		Data:      o.data,
+		Trust:     o.trust,
+		Staging:   o.staging,
+		Output:    &o.output,
+		AsOld:     o.asOld,
+		Old:       o.old,
+		Canary:    o.canary,
+		Integrity: o.integrity,
+		Progress:  o.progress,
+		Checker:   o.checker,
+		Turn:      o.turn,
+		Rolling:   o.rolling,
+		Bake:      o.bake,
+		Feed:      o.feed,
+		Fleet:     o.fleet,
+
+		Observe:        o.observe,
+		ObserveOwn:     o.observeOwn,
+		ProbeUnhealthy: o.probeUnhealthy,
+		LocalReport:    o.localReport,
+		LocalWait:      o.localWait,
 	})
 }
 

@@ -10,7 +10,9 @@ import (
 const engine = "upgrade/internal/"
 
 // layers are the directories of the engine, from the top down. "upgrade" stands for that package.
-var layers = []string{"enginetest", "service", "upgrade", "run", "analysis", "member", "machine", "state", "release"}
+var layers = []string{
+	"enginetest", "service", "upgrade", "requests", "run", "analysis", "member", "machine", "state", "release",
+}
 
 // layerOf returns the index in layers for a package, or -1 if it is in none.
 func layerOf(pkg string) int {

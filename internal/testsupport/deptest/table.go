@@ -83,6 +83,11 @@ var table = []row{
 			"internal/deferred", "internal/certfile"},
 		Others: []string{hclog, cobra}},
 
+	{Package: "upgrade/internal/requests",
+		Engine: []string{"run/...", "analysis/...", "member/...", "machine/...", "state/..."},
+		Ours:   []string{"archive", "cluster", "tracking", "upgrade/api", "upgrade/restart", "internal/..."},
+		Others: []string{shellquote}},
+
 	{Package: "upgrade/internal/run/autoupdate/...", Engine: []string{"analysis/response", "machine/precheck",
 		"member/events", "member/lifecycle", "member/peer", "member/record", "release/download", "release/feed",
 		"release/window", "state/consequence", "state/decide", "state/rollout", "state/situation", "state/peerapi"},
