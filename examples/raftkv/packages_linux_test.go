@@ -33,10 +33,8 @@ func newPackager(t *testing.T) packager {
 	hosttest.Needs(t, os.Getuid() == 0, "root")
 	machinetest.Needs(t, "dpkg-deb", "dpkg")
 	p := packager{Server: servertest.New(t)}
-	page, err := os.ReadFile("../../docs/reference/packages.md")
-	p.Must(err)
-	for _, recipe := range regexp.MustCompile("(?s)```\\w+\n# (\\S+)\n(.*?)```").FindAllSubmatch(page, -1) {
-		p.WriteFile(string(recipe[1]), recipe[2], 0o644)
+	for _, recipe := range []string{"build-deb.sh", "deploy.yml"} {
+		p.CopyFile(recipe, "../../docs/files/"+recipe)
 	}
 	return p
 }

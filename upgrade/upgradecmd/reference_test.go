@@ -32,13 +32,17 @@ func TestCommandReference(t *testing.T) {
 	commands := withSubcommands(group)
 	shared := sharedFlags(commands)
 
-	index, sections := "| Command | Purpose |\n|---|---|\n", ""
+	var index []string
+	sections := ""
 	for _, cmd := range commands {
 		name := strings.TrimPrefix(cmd.CommandPath(), "app ")
-		index += fmt.Sprintf("| [%s](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), cmd.Short)
+		if cmd.Parent() == group {
+			index = append(index, fmt.Sprintf("[%s](#upgrade-%[1]s)", cmd.Name()))
+		}
 		sections += "\n## " + name + "\n\n" + referenceSection(cmd, shared)
 	}
-	want := referenceIntro + index + "\n## Common flags\n" + flagTable(flagRows(group.PersistentFlags())) +
+	want := referenceIntro + strings.Join(index, ",\n") + "\n" +
+		"\n## Common flags\n" + flagTable(flagRows(group.PersistentFlags())) +
 		"\n## Shared flags\n\nEach command lists which of these it accepts.\n" + flagTable(shared) + sections
 
 	for code, name := range exitNames {

@@ -16,7 +16,7 @@ import (
 
 const (
 	root = "../../.."
-	list = "testdata/features.txt"
+	list = "../../../docs/files/system-calls.txt"
 )
 
 // systemCalls names the system call of each function of syscall and unix that is not simply its name in lower case.

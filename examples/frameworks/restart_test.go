@@ -1,4 +1,4 @@
-package frameworktest
+package frameworks
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-module github.com/leaderlast/leaderlast/internal/traffic/frameworktest
+module github.com/leaderlast/leaderlast/examples/frameworks
 
 go 1.27.0
 
@@ -50,4 +50,4 @@ require (
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260921155816-b14227669459 // indirect
 )
 
-replace github.com/leaderlast/leaderlast => ../../..
+replace github.com/leaderlast/leaderlast => ../..
