@@ -64,18 +64,21 @@ func (x *facts) compare(r feed.Release, running string) (order int, known bool) 
 	return version.Compare(r.Version, running)
 }
 
-// newer returns the releases in the policy's channel that would upgrade a member and downgrade none, newest first.
+// newer returns the releases for which isNewer is true, newest first.
 func (x *facts) newer() (all []feed.Release) {
 	if x.feed == nil {
 		return nil
 	}
 	for _, r := range x.feed.Releases {
-		if r.In(x.shared.policy.Channel) && x.isUpgrade(r) {
+		if x.isNewer(r) {
 			all = append(all, r)
 		}
 	}
 	return all
 }
+
+// isNewer reports whether r is in the policy's channel, and would upgrade a member and downgrade none.
+func (x *facts) isNewer(r feed.Release) bool { return r.In(x.shared.policy.Channel) && x.isUpgrade(r) }
 
 // isUpgrade reports whether r would upgrade at least one member and downgrade none. r counts as newer than a version
 // with which it cannot be compared.

@@ -87,6 +87,8 @@ func TestChoice(t *testing.T) {
 		{"1.0.0", api.FeedPolicy{}, "1.3.0 1.2.0,required 1.1.0,required", "1.1.0"},
 		{"1.0.0", api.FeedPolicy{}, "1.3.0 1.1.0,required,tried", "RequiredFirst"},
 		{"1.0.0", api.FeedPolicy{}, "1.3.0 1.1.0,required,withdrawn", "1.3.0"},
+		{"1.0.0", api.FeedPolicy{}, "1.3.0 1.1.0,required,beta", "1.3.0"},
+		{"1.1.0", api.FeedPolicy{}, "1.3.0 1.1.0,required", "1.3.0"},
 		{"1.0.0", api.FeedPolicy{Wariness: &first}, "1.1.0,phased", "1.1.0"},
 		{"1.0.0", api.FeedPolicy{Wariness: &last}, "1.1.0,phased", "NotInPhase"},
 		{"1.0.0", api.FeedPolicy{Wariness: &last}, "1.1.0,phased 1.0.0,withdrawn", "1.1.0"},

@@ -16,8 +16,9 @@ func requiredBefore(earlier, target feed.Release) bool {
 // whyRequiredFirst explains which required release has to be installed before r, naming the oldest. It returns nil if
 // there is none.
 func (x *facts) whyRequiredFirst(r feed.Release) *tracking.Waiting {
-	for _, earlier := range slices.Backward(x.newer()) {
-		if !requiredBefore(earlier, r) || earlier.Counter < x.floor {
+	// This runs for every release of the feed, so it compares the versions of only the required ones.
+	for _, earlier := range slices.Backward(x.feed.Releases) {
+		if !requiredBefore(earlier, r) || earlier.Counter < x.floor || !x.isNewer(earlier) {
 			continue
 		}
 		if outcome := x.whyNotRetried(earlier.Version); outcome != "" {
