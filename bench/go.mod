@@ -4,6 +4,7 @@ go 1.27.0
 
 require (
 	github.com/cloudflare/tableflip v1.2.3
+	github.com/hashicorp/go-hclog v1.6.3
 	github.com/leaderlast/leaderlast v0.0.0
 	github.com/minio/selfupdate v0.6.0
 	golang.org/x/sys v0.51.0
@@ -12,7 +13,7 @@ require (
 require (
 	aead.dev/minisign v0.3.0 // indirect
 	github.com/fatih/color v1.13.0 // indirect
-	github.com/hashicorp/go-hclog v1.6.3 // indirect
+	github.com/google/go-cmp v0.7.0 // indirect
 	github.com/kballard/go-shellquote v0.0.0-20180428030007-95032a82bc51 // indirect
 	github.com/mattn/go-colorable v0.1.12 // indirect
 	github.com/mattn/go-isatty v0.0.14 // indirect
