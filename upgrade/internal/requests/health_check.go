@@ -59,6 +59,6 @@ func (h *Handler) remedyForLag() string {
 
 // isBehind reports whether this member fails to follow the log of another. During a run, its report has that instead.
 func (h *Handler) isBehind(ctx context.Context, v *decide.View) bool {
-	follows := !v.Fleet && !v.Standalone() && !v.Leads()
+	follows := v.Rules().Replicates() && !v.Leads()
 	return follows && !decide.UnderWay(&v.Run) && h.Progress.Behind(ctx)
 }

@@ -125,7 +125,7 @@ func (p *planner) describeRelease() {
 func (p *planner) findAbsent() {
 	for _, m := range p.view.Members {
 		id := string(m.ID)
-		if !p.view.Healthy(id) && (p.view.Fleet || slices.Contains(p.report.Excluded, id)) {
+		if !p.view.Healthy(id) && (p.view.Rules().SkipsMembers() || slices.Contains(p.report.Excluded, id)) {
 			p.absent = append(p.absent, id)
 		}
 	}
@@ -169,7 +169,7 @@ func (p *planner) whyNoTurn(step *api.PlanStep, healthy bool) string {
 	switch {
 	case changesNoBinary(step):
 		return "already runs this version: nothing to do"
-	case p.view.Fleet && !healthy:
+	case p.view.Rules().SkipsMembers() && !healthy:
 		return "does not answer: skipped unless it is back in time"
 	case p.skipped[step.Member]:
 		return "fails its checks: skipped"
@@ -204,7 +204,7 @@ func (p *planner) describeRestarts() {
 	default:
 		report.Cost = planning.ClientImpact(p.view, p.pending, atOnce, p.h.Restart.Name, p.noTransfer, p.absent...)
 		report.WayBack += " on every member"
-		if !p.view.Fleet {
+		if p.view.Rules().Replicates() {
 			report.Cost = append(report.Cost, p.describeClusterTrials()...)
 		}
 	}

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -91,4 +92,33 @@ func (v fleetRules) checkStart(launch Launch, _ []string) error {
 			up-1, len(v.Members), v.MinAvailable),
 		Remedy: "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait",
 	}
+}
+
+// serves reports whether a fleet member can be relied on to serve clients: it sends heartbeats, is ready, can read the
+// shared data, and is neither drained, on trial nor catching up. It needs the reports.
+func (v *View) serves(member cluster.Member) bool {
+	id := string(member.ID)
+	if id == v.Holder() || !v.isHealthy(member) {
+		return false
+	}
+
+	if v.vanishedAndNotReportedBack(id) {
+		return false
+	}
+
+	report := v.Reports[id]
+	if report.Boot == "" || report.Presence.Unready {
+		return false
+	}
+	if v.TooOldForData(v.RunningVersion(id)) {
+		return false
+	}
+	return !v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
+}
+
+// vanishedAndNotReportedBack reports whether member id vanished in its turn of the current run, and has not reported
+// the new version since. Its heartbeats may return before that report, and do not show that it serves.
+func (v *View) vanishedAndNotReportedBack(id string) bool {
+	lostInThisRun := id == v.Run.Wave.Lost && v.Run.Status == tracking.Working
+	return lostInThisRun && v.RunningVersion(id) != v.Run.Archive.Version
 }
