@@ -55,7 +55,9 @@ func (v *View) awaitsRollbackFetch(id string) bool {
 // StoresOnly reports whether an uploaded archive of version should only be put in the fleet's store, for members that
 // catch up or roll back, rather than staged for an upgrade. counter is its release number, and ownFloor the lowest one
 // that the local member accepts.
-func (v fleetRules) StoresOnly(version string, counter, ownFloor uint64) bool {
+func (f *fleetRules) StoresOnly(version string, counter, ownFloor uint64) bool {
+	v := f.view()
+
 	if UnderWay(&v.Run) || v.Run.GoesBack() {
 		return false
 	}

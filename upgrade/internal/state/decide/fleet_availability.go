@@ -12,19 +12,23 @@ import (
 
 // This file answers which members a fleet can spare: any, as long as MinAvailable others serve.
 
-func (fleetRules) unhealthyAtGate(string) *tracking.Waiting { return nil }
+func (*fleetRules) unhealthyAtGate(string) *tracking.Waiting { return nil }
 
-func (v fleetRules) tooFewUp(gate, member string) *tracking.Waiting {
+func (f *fleetRules) tooFewUp(gate, member string) *tracking.Waiting {
+	v := f.view()
+
 	return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
 }
 
-func (v fleetRules) countsAsInService(member cluster.Member) bool { return v.serves(member) }
+func (f *fleetRules) countsAsInService(member cluster.Member) bool { return f.view().serves(member) }
 
-func (v fleetRules) restartsWhileDown(id string) bool { return v.outage().down[id] }
+func (f *fleetRules) restartsWhileDown(id string) bool { return f.view().outage().down[id] }
 
 // exemptFromMaxDown returns how many unreachable members do not count toward Rollout.MaxDown: the one that vanished in
 // its rollback turn and, in an automatic rollback during the bake time, those that have had no turn.
-func (v fleetRules) exemptFromMaxDown() int {
+func (f *fleetRules) exemptFromMaxDown() int {
+	v := f.view()
+
 	unattended := isBakeTime(v.Run.By)
 	vanished := v.CurrentWave().Lost
 
@@ -46,29 +50,31 @@ func (v fleetRules) exemptFromMaxDown() int {
 }
 
 // WithinMaxDown also limits how many members an automatic update may skip.
-func (v fleetRules) WithinMaxDown(settings tracking.Rollout, by string) error {
+func (f *fleetRules) WithinMaxDown(settings tracking.Rollout, by string) error {
 	if isBakeTime(by) {
 		return nil // an automatic rollback in a bake time has no operator who could relax the limit
 	}
-	if v.outageAfterMigration() {
+	if f.view().outageAfterMigration() {
 		return nil // no member serves anyway
 	}
 	if by == ByPolicy { // an automatic update
-		if err := v.checkSkipLimit(settings); err != nil {
+		if err := f.checkSkipLimit(settings); err != nil {
 			return err
 		}
 	}
-	return v.checkUnreachable(settings)
+	return f.view().checkUnreachable(settings)
 }
 
-func (v fleetRules) minimumUp() int { return v.MinAvailable }
+func (f *fleetRules) minimumUp() int { return f.MinAvailable }
 
-func (fleetRules) neededForQuorum(cluster.Member) bool { return false }
+func (*fleetRules) neededForQuorum(cluster.Member) bool { return false }
 
-func (fleetRules) Quorumless() bool { return true }
+func (*fleetRules) Quorumless() bool { return true }
 
 // Indispensable returns all members or none, because they are interchangeable.
-func (v fleetRules) Indispensable(down ...string) []string {
+func (f *fleetRules) Indispensable(down ...string) []string {
+	v := f.view()
+
 	if len(v.Members)-len(down) <= v.MinAvailable {
 		return memberIDs(v.Members)
 	}
@@ -76,7 +82,9 @@ func (v fleetRules) Indispensable(down ...string) []string {
 }
 
 // checkStart returns a refusal if too few fleet members are up for any of them to restart.
-func (v fleetRules) checkStart(launch Launch, _ []string) error {
+func (f *fleetRules) checkStart(launch Launch, _ []string) error {
+	v := f.view()
+
 	up := len(MemberIDsWhere(v.Members, v.Healthy))
 	if isBakeTime(launch.By) && up < len(v.Members) {
 		return nil // the gates wait for the eviction, after which fewer may have to serve

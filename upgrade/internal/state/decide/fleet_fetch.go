@@ -167,7 +167,9 @@ func (v *View) doneFetching(id string) bool {
 
 // grantFetched grants turns to members that have downloaded and checked the release. due lists them, with the leader
 // last if it is among them. done and all count the finished members and all participants.
-func (v fleetRules) grantFetched(due []string, done, all int) Step {
+func (f *fleetRules) grantFetched(due []string, done, all int) Step {
+	v := f.view()
+
 	// Use due as it is if all members fetched up front, or if the leader is due.
 	if !v.FetchesByWave() || v.IsLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
@@ -175,14 +177,16 @@ func (v fleetRules) grantFetched(due []string, done, all int) Step {
 
 	// Members fetch only shortly before their turns, so due just shows who was fastest. Use the planned order instead.
 	followers := slices.DeleteFunc(v.upcoming(), v.IsLeader)
-	ready := v.readyInPlannedOrder(followers)
+	ready := f.readyInPlannedOrder(followers)
 	notReady := len(followers) - len(ready)
 	return v.grantAmong(ready, notReady, done, all)
 }
 
 // readyInPlannedOrder returns those of followers, which are in their planned order, that have checked the release and
 // may take a turn without departing far from that order.
-func (v fleetRules) readyInPlannedOrder(followers []string) []string {
+func (f *fleetRules) readyInPlannedOrder(followers []string) []string {
+	v := f.view()
+
 	window := v.fetchWindow()
 
 	var ready, fetching []string

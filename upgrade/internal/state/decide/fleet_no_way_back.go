@@ -64,14 +64,14 @@ func (v *View) limitHistory() []string {
 }
 
 // barOlder makes version the minimum for the shared data.
-func (v fleetRules) barOlder(run *runstate.Run, version string) {
+func (f *fleetRules) barOlder(run *runstate.Run, version string) {
 	// A commit ends the bake time, and leaves no version to roll back to.
 	fleet := &run.Fleet
 	fleet.Before = runstate.Archive{}
 	fleet.Terms.BakeEnds = time.Time{}
 
-	if v.TooOldForData(version) {
-		v.commitBelowMinimum(fleet, version)
+	if f.view().TooOldForData(version) {
+		f.commitBelowMinimum(fleet, version)
 		return
 	}
 
@@ -83,7 +83,9 @@ func (v fleetRules) barOlder(run *runstate.Run, version string) {
 // commitBelowMinimum records in fleet the commit of version, although a newer release has already raised the minimum
 // version above it. An operator can still retract that minimum, but no further than to version, which therefore becomes
 // the first, permanent entry in the history of minimums.
-func (v fleetRules) commitBelowMinimum(fleet *runstate.FleetState, version string) {
+func (f *fleetRules) commitBelowMinimum(fleet *runstate.FleetState, version string) {
+	v := f.view()
+
 	history := v.limitHistory()
 	if v.precedes(version, history[0]) {
 		return // the permanent limit is higher already
@@ -202,7 +204,9 @@ func (v *View) retractMinimum(fleet *runstate.FleetState, retraction runstate.Re
 }
 
 // checkRetractable returns a refusal unless an operator may retract the NoWayBack of version.
-func (v fleetRules) checkRetractable(version string) error {
+func (f *fleetRules) checkRetractable(version string) error {
+	v := f.view()
+
 	minimum := v.Run.Fleet.Oldest
 	serving := v.upToDateMember()
 

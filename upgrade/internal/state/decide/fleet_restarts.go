@@ -9,9 +9,9 @@ import (
 // This file answers which rolling restarts and drains a fleet allows.
 
 // restartRisksOutage is always true, because the minimum counts only the members that are up.
-func (fleetRules) restartRisksOutage(*tracking.Restart) bool { return true }
+func (*fleetRules) restartRisksOutage(*tracking.Restart) bool { return true }
 
-func (fleetRules) checkInstalledRestart() error {
+func (*fleetRules) checkInstalledRestart() error {
 	return &api.Refusal{
 		Kind:    api.Unsupported,
 		Reason:  reasons.NotPackaged,
@@ -21,8 +21,8 @@ func (fleetRules) checkInstalledRestart() error {
 }
 
 // checkDrain leaves even a fleet of one to its minimum.
-func (fleetRules) checkDrain(*tracking.Restart) error { return nil }
+func (*fleetRules) checkDrain(*tracking.Restart) error { return nil }
 
-func (v fleetRules) isDownForDrain(member string) bool { return !v.Healthy(member) }
+func (f *fleetRules) isDownForDrain(member string) bool { return !f.view().Healthy(member) }
 
-func (v fleetRules) beforeRestartOf(string) *View { return v.View }
+func (f *fleetRules) beforeRestartOf(string) *View { return f.view() }

@@ -45,7 +45,9 @@ func (v *View) latestUsableTarget() string {
 
 // ranBefore returns the version that a fleet ran before the upgrade to release began, which a rollback of release
 // restores. It skips versions that were rolled back or that a commit has ruled out, and returns "" if none is left.
-func (v fleetRules) ranBefore(release string) string {
+func (f *fleetRules) ranBefore(release string) string {
+	v := f.view()
+
 	// All members may have run a version other than the fleet's target, for example from new images.
 	if release != v.Run.Fleet.Target.Version {
 		ranOnAll := Before(v.Run.Ran, release)
@@ -57,7 +59,9 @@ func (v fleetRules) ranBefore(release string) string {
 }
 
 // RanAtStart appends the version that all members run now, so that a rollback returns to it.
-func (v fleetRules) RanAtStart() []string {
+func (f *fleetRules) RanAtStart() []string {
+	v := f.view()
+
 	// Members that have missed their heartbeats do not count, since they may be replaced machines.
 	current := v.sharedVersion(v.reportingIDs())
 

@@ -50,9 +50,9 @@ func (v *View) isStranded(id string) bool {
 
 // cannotHold returns why a member refuses the staged release or has no space for it. It returns nil if the member has
 // the release, or may still obtain it. It reads Report.Lacks, in which a member explains why it has no copy.
-func (v fleetRules) cannotHold(id string) *runstate.Lack {
-	lack := v.Reports[id].Lacks
-	if lack == nil || lack.Run != v.Run.ID {
+func (f *fleetRules) cannotHold(id string) *runstate.Lack {
+	lack := f.Reports[id].Lacks
+	if lack == nil || lack.Run != f.Run.ID {
 		return nil
 	}
 
@@ -65,9 +65,9 @@ func (v fleetRules) cannotHold(id string) *runstate.Lack {
 
 // ExcuseMembers adjusts checks for the fleet members that an upgrade with settings would skip. It turns their failed
 // checks into warnings, and adds a check that names each such member.
-func (v fleetRules) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []api.Check {
-	excuses := v.findExcuses(checks, settings)
-	if v.skippingLeavesTooFew(excuses) {
+func (f *fleetRules) ExcuseMembers(checks []api.Check, settings tracking.Rollout) []api.Check {
+	excuses := f.findExcuses(checks, settings)
+	if f.skippingLeavesTooFew(excuses) {
 		return checks
 	}
 
@@ -80,7 +80,7 @@ func (v fleetRules) ExcuseMembers(checks []api.Check, settings tracking.Rollout)
 
 		// A ready, up-to-date member counts as a failure. Its check remains a blocker if there are too many failures.
 		member := check.Member
-		countsAsFailure := !excuses.unready[member] && !v.BehindTarget(member)
+		countsAsFailure := !excuses.unready[member] && !f.view().BehindTarget(member)
 		if countsAsFailure && excuses.failures > settings.MaxFailures {
 			continue
 		}
@@ -89,7 +89,7 @@ func (v fleetRules) ExcuseMembers(checks []api.Check, settings tracking.Rollout)
 		checks[i].Skippable = false
 		if !named[member] {
 			named[member] = true
-			added = append(added, v.willBeSkippedCheck(member, excuses.why[member]))
+			added = append(added, f.willBeSkippedCheck(member, excuses.why[member]))
 		}
 	}
 	return append(checks, added...)
@@ -97,10 +97,10 @@ func (v fleetRules) ExcuseMembers(checks []api.Check, settings tracking.Rollout)
 
 // skippingLeavesTooFew reports whether skipping the members in excuses would leave none to upgrade, or too few that are
 // ready. Their failed checks then remain blockers.
-func (v fleetRules) skippingLeavesTooFew(excuses memberExcuses) bool {
-	answering := len(v.HealthyIDs())
+func (f *fleetRules) skippingLeavesTooFew(excuses memberExcuses) bool {
+	answering := len(f.view().HealthyIDs())
 	noneLeft := len(excuses.why) >= answering
-	tooFewReady := len(excuses.unready) > 0 && answering-len(excuses.unready) <= v.MinAvailable
+	tooFewReady := len(excuses.unready) > 0 && answering-len(excuses.unready) <= f.MinAvailable
 	return noneLeft || tooFewReady
 }
 
@@ -117,7 +117,7 @@ type memberExcuses struct {
 }
 
 // findExcuses finds one reason to skip each member with a check that blocks an upgrade with settings.
-func (v fleetRules) findExcuses(checks []api.Check, settings tracking.Rollout) memberExcuses {
+func (f *fleetRules) findExcuses(checks []api.Check, settings tracking.Rollout) memberExcuses {
 	excuses := memberExcuses{why: map[string]string{}, unready: map[string]bool{}}
 
 	// Not being ready takes precedence over the member's other checks.
@@ -135,8 +135,9 @@ func (v fleetRules) findExcuses(checks []api.Check, settings tracking.Rollout) m
 		}
 
 		// A member that is behind the fleet's target is skipped without counting as a failure.
-		if v.BehindTarget(member) {
-			excuses.why[member] = "it has not caught up with " + v.Run.Fleet.Target.Version + ", and fails " + check.ID
+		if f.view().BehindTarget(member) {
+			excuses.why[member] = "it has not caught up with " + f.Run.Fleet.Target.Version +
+				", and fails " + check.ID
 			continue
 		}
 		excuses.failures++
@@ -147,13 +148,13 @@ func (v fleetRules) findExcuses(checks []api.Check, settings tracking.Rollout) m
 }
 
 // willBeSkippedCheck returns the warning that an upgrade will skip member, for the reason why.
-func (v fleetRules) willBeSkippedCheck(member, why string) api.Check {
+func (f *fleetRules) willBeSkippedCheck(member, why string) api.Check {
 	return api.Check{
 		ID:       api.CheckSkipped,
 		Member:   member,
 		Severity: api.Warning,
 		Result:   api.Fail,
-		At:       v.Now,
+		At:       f.Now,
 		Title:    member + " will be skipped: " + why + ".",
 		Why:      "one machine should not stop a fleet",
 		Fix:      api.Fix{Text: "fix or replace it; status shows whether it then catches up", Where: member},
@@ -173,7 +174,9 @@ func Excused(checks []api.Check) map[string]bool {
 
 // tooManySkipped returns a wait reason if skipped has more members than an automatic upgrade with settings may skip,
 // and otherwise nil. No operator has examined them, and many at once suggest more than isolated bad machines.
-func (v fleetRules) tooManySkipped(settings tracking.Rollout, skipped []string) *tracking.Waiting {
+func (f *fleetRules) tooManySkipped(settings tracking.Rollout, skipped []string) *tracking.Waiting {
+	v := f.view()
+
 	limit := 1 + len(v.Members)*5/100 // by default one member, plus 5%
 	if settings.MaxDown != "" {
 		limit = rollout.MaxDown(settings, len(v.Members))
@@ -195,12 +198,14 @@ func (v fleetRules) tooManySkipped(settings tracking.Rollout, skipped []string) 
 }
 
 // checkSkipLimit refuses to begin an automatic upgrade with settings that would skip too many members.
-func (v fleetRules) checkSkipLimit(settings tracking.Rollout) error {
+func (f *fleetRules) checkSkipLimit(settings tracking.Rollout) error {
+	v := f.view()
+
 	skipped := MemberIDsWhere(v.Members, func(id string) bool {
 		return !v.Healthy(id) || v.unready(id) || v.isStranded(id) || v.LibraryTooOld(id)
 	})
 
-	wait := v.tooManySkipped(settings, skipped)
+	wait := f.tooManySkipped(settings, skipped)
 	if wait == nil {
 		return nil
 	}
@@ -214,7 +219,9 @@ func (v fleetRules) checkSkipLimit(settings tracking.Rollout) error {
 }
 
 // holdForSkipped returns a wait reason if a running automatic upgrade would skip too many members, and otherwise nil.
-func (v fleetRules) holdForSkipped(skipped []string) *tracking.Waiting {
+func (f *fleetRules) holdForSkipped(skipped []string) *tracking.Waiting {
+	v := f.view()
+
 	if v.Run.By != ByPolicy {
 		return nil
 	}
@@ -226,7 +233,7 @@ func (v fleetRules) holdForSkipped(skipped []string) *tracking.Waiting {
 
 	// Members that joined during the run do not count.
 	planned := slices.DeleteFunc(skipped, func(id string) bool { return slices.Contains(v.Run.Joined, id) })
-	return v.tooManySkipped(v.rollout(), planned)
+	return f.tooManySkipped(v.rollout(), planned)
 }
 
 // SkipTimeout is how long a fleet waits for a member that sends heartbeats but makes no progress with the archive, its
@@ -301,7 +308,9 @@ func (v *View) LacksTarget(id string) bool {
 
 // handleAllSkipped returns the coordinator's step when a run has skipped every member of a fleet. It waits for one to
 // recover, unless none can get the rollback target.
-func (v fleetRules) handleAllSkipped() Step {
+func (f *fleetRules) handleAllSkipped() Step {
+	v := f.view()
+
 	mayGetTarget := func(id string) bool { return !v.LacksTarget(id) }
 	if !slices.ContainsFunc(v.HealthyIDs(), mayGetTarget) {
 		return v.failNotReady(v.Self, reasons.NoPrevious, v.CheckResult(v.Self).Text, 0)
@@ -311,13 +320,15 @@ func (v fleetRules) handleAllSkipped() Step {
 		Gate:    GateAdmission,
 		Reason:  reasons.ServerNotReady,
 		Member:  v.Self,
-		Message: "no member can be upgraded: " + v.describeSkipped(),
+		Message: "no member can be upgraded: " + f.describeSkipped(),
 		Do:      "fix the cause; the upgrade then continues automatically",
 	})
 }
 
 // describeSkipped lists the members that the run has skipped, with the reasons.
-func (v fleetRules) describeSkipped() string {
+func (f *fleetRules) describeSkipped() string {
+	v := f.view()
+
 	var clauses []string
 	for _, member := range v.Participants() {
 		id := string(member.ID)
@@ -334,27 +345,31 @@ func (v fleetRules) describeSkipped() string {
 	return ListNames(clauses, ", ")
 }
 
-func (fleetRules) SkipsMembers() bool { return true }
+func (*fleetRules) SkipsMembers() bool { return true }
 
 // cannotTakeTurn reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
-func (v fleetRules) cannotTakeTurn(id string) bool {
+func (f *fleetRules) cannotTakeTurn(id string) bool {
+	v := f.view()
+
 	return !v.Healthy(id) || v.Reports[id].Presence.Hung || v.LibraryTooOld(id)
 }
 
 // mayStayOutOfRollback returns the members that do not keep the target, because whether they accept its archive shows
 // only after the download.
-func (v fleetRules) mayStayOutOfRollback() []string {
+func (f *fleetRules) mayStayOutOfRollback() []string {
+	v := f.view()
+
 	to := v.RollbackPlan().To
 	return MemberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })
 }
 
-func (v fleetRules) describeAbsent() string {
+func (f *fleetRules) describeAbsent() string {
 	text := ""
-	if skipped := v.describeSkipped(); skipped != "" {
+	if skipped := f.describeSkipped(); skipped != "" {
 		text = "; skipped: " + skipped
 	}
 
 	// The unreachable members that had no turn are named above.
-	down := slices.DeleteFunc(v.UnhealthyExcept(""), func(id string) bool { return !v.Finished(id) })
+	down := slices.DeleteFunc(f.view().UnhealthyExcept(""), func(id string) bool { return !f.view().Finished(id) })
 	return text + describeUnreachable(down)
 }

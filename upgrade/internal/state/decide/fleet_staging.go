@@ -9,9 +9,11 @@ import "time"
 const sharedStoreTimeout = 2 * time.Minute
 
 // coordinateStaging requires only that enough members have the release. It fails the run if most members refuse it.
-func (v fleetRules) coordinateStaging() Step {
-	if id := v.refusedByFleet(); id != "" {
-		return v.failStaging(id, v.cannotHold(id))
+func (f *fleetRules) coordinateStaging() Step {
+	v := f.view()
+
+	if id := f.refusedByFleet(); id != "" {
+		return v.failStaging(id, f.cannotHold(id))
 	}
 
 	participants := v.Participants()
@@ -19,14 +21,14 @@ func (v fleetRules) coordinateStaging() Step {
 
 	// Do not depend on a single member's copy while the fleet's store may still get one.
 	onlyCopy := holding == 1 && v.Local.ArchiveUnshared
-	if onlyCopy && v.stagingIdleFor() < sharedStoreTimeout {
+	if onlyCopy && f.stagingIdleFor() < sharedStoreTimeout {
 		return Step{}
 	}
 
 	switch {
-	case v.stagedInFleet() || holding == len(participants):
-		return v.markStaged(v.describeHolders(onlyCopy))
-	case holding == 0 && v.stagingIdleFor() >= SkipTimeout: // until then, the shared store may supply a copy
+	case f.stagedInFleet() || holding == len(participants):
+		return v.markStaged(f.describeHolders(onlyCopy))
+	case holding == 0 && f.stagingIdleFor() >= SkipTimeout: // until then, the shared store may supply a copy
 		return v.failIfArchiveLost()
 	}
 	return Step{}
@@ -34,7 +36,9 @@ func (v fleetRules) coordinateStaging() Step {
 
 // describeHolders lists the members that have the release, and those that do not. onlyCopy means that one member has
 // it, and the fleet's store does not.
-func (v fleetRules) describeHolders(onlyCopy bool) string {
+func (f *fleetRules) describeHolders(onlyCopy bool) string {
+	v := f.view()
+
 	where := NamesOrCount(MemberIDsWhere(v.Members, v.hasRelease))
 
 	lacking := MemberIDsWhere(v.Members, func(id string) bool { return !v.hasRelease(id) })
@@ -48,11 +52,11 @@ func (v fleetRules) describeHolders(onlyCopy bool) string {
 }
 
 // stagingIdleFor returns the time since the number of members that have the release last changed.
-func (v fleetRules) stagingIdleFor() time.Duration { return v.Local.WaitedFor[""] }
+func (f *fleetRules) stagingIdleFor() time.Duration { return f.Local.WaitedFor[""] }
 
 // stagedInFleet reports whether enough fleet members have the archive. The rest keep fetching it.
-func (v fleetRules) stagedInFleet() bool {
-	answering, holding := v.countHolders()
+func (f *fleetRules) stagedInFleet() bool {
+	answering, holding := f.countHolders()
 	if holding == 0 {
 		return false
 	}
@@ -61,14 +65,16 @@ func (v fleetRules) stagedInFleet() bool {
 	}
 
 	// Half of them are enough if no other has obtained it for a while.
-	return 2*holding >= answering && v.Local.WaitedFor[""] >= SkipTimeout
+	return 2*holding >= answering && f.Local.WaitedFor[""] >= SkipTimeout
 }
 
 // countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.
 // A fleet uses the counts to decide when the release has been distributed widely enough.
-func (v fleetRules) countHolders() (answering, holding int) {
+func (f *fleetRules) countHolders() (answering, holding int) {
+	v := f.view()
+
 	for _, id := range v.HealthyIDs() {
-		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {
+		if v.Reports[id].Presence.Hung || f.cannotHold(id) != nil {
 			continue
 		}
 
@@ -82,7 +88,9 @@ func (v fleetRules) countHolders() (answering, holding int) {
 
 // refusedByFleet checks whether most of a fleet's ready, up-to-date members refuse the release or have no space for it.
 // If so, it returns one of them. Otherwise it returns "".
-func (v fleetRules) refusedByFleet() string {
+func (f *fleetRules) refusedByFleet() string {
+	v := f.view()
+
 	counted := 0
 	var refusing []string
 	for _, id := range v.HealthyIDs() {
@@ -91,7 +99,7 @@ func (v fleetRules) refusedByFleet() string {
 		}
 
 		counted++
-		if v.cannotHold(id) != nil {
+		if f.cannotHold(id) != nil {
 			refusing = append(refusing, id)
 		}
 	}

@@ -10,12 +10,14 @@ import (
 )
 
 // endStuckTurn ends the turn of a fleet member if it will not complete, and otherwise returns the zero Step.
-func (v fleetRules) endStuckTurn(turn tracking.Turn) Step {
+func (f *fleetRules) endStuckTurn(turn tracking.Turn) Step {
+	v := f.view()
+
 	switch turn.State {
 	case tracking.Granted, tracking.Claimed, tracking.Prepared:
-		return v.skipStuckMember(turn)
+		return f.skipStuckMember(turn)
 	case tracking.Restarting, tracking.Rejoining:
-		return v.endStuckRestart(turn)
+		return f.endStuckRestart(turn)
 	case tracking.Accepted:
 		_, listed := v.MemberOf(turn.Member)
 		overdue := v.Local.InStateFor[turn.Member] >= SkipTimeout
@@ -29,14 +31,16 @@ func (v fleetRules) endStuckTurn(turn tracking.Turn) Step {
 
 // skipStuckMember returns the step that revokes turn if it will not complete, and otherwise the zero Step. turn belongs
 // to a fleet member that has no permission to restart yet.
-func (v fleetRules) skipStuckMember(turn tracking.Turn) Step {
+func (f *fleetRules) skipStuckMember(turn tracking.Turn) Step {
+	v := f.view()
+
 	id := turn.Member
 	_, listed := v.MemberOf(id)
 	switch {
 	case !listed || v.unreachableInTurn(turn):
 		return v.dropTurn(id, "member.revoked", "skipped: it does not answer")
-	case v.Reports[id].Presence.Hung && v.mayRevokeStalled():
-		return v.revokeStalledTurn(turn, "it hangs")
+	case v.Reports[id].Presence.Hung && f.mayRevokeStalled():
+		return f.revokeStalledTurn(turn, "it hangs")
 	case v.Run.Fleet.Halted != "":
 		return v.dropTurn(id, "member.revoked", "turn revoked: the fleet is halted")
 	}
@@ -49,56 +53,62 @@ func (v fleetRules) skipStuckMember(turn tracking.Turn) Step {
 	if v.Local.InStateFor[id] < patience {
 		return Step{}
 	}
-	return v.skipSlowMember(turn)
+	return f.skipSlowMember(turn)
 }
 
 // skipSlowMember returns the step that revokes turn, which has stayed in one state for a while, or the zero Step if it
 // may go on until it times out.
-func (v fleetRules) skipSlowMember(turn tracking.Turn) Step {
+func (f *fleetRules) skipSlowMember(turn tracking.Turn) Step {
+	v := f.view()
+
 	id := turn.Member
 	if v.unready(id) {
 		return v.dropTurn(id, "member.revoked", "skipped: it is not ready")
 	}
 
-	if v.makesWayForDownMember(turn) {
+	if f.makesWayForDownMember(turn) {
 		return v.dropTurn(id, "member.revoked", "turn revoked: a member that is not serving goes first")
 	}
-	if v.slowTurnHasStalled(turn) && v.mayRevokeStalled() {
+	if f.slowTurnHasStalled(turn) && f.mayRevokeStalled() {
 		why := fmt.Sprintf("it has been %s for %s", describeState(turn.State), FormatDuration(v.Local.InStateFor[id]))
-		return v.revokeStalledTurn(turn, why)
+		return f.revokeStalledTurn(turn, why)
 	}
 	return Step{}
 }
 
 // makesWayForDownMember reports whether turn should be revoked in favor of a member that stays out of service until it
 // is upgraded. While that member is down, the availability limits may keep refusing the restart of a serving one.
-func (v fleetRules) makesWayForDownMember(turn tracking.Turn) bool {
+func (f *fleetRules) makesWayForDownMember(turn tracking.Turn) bool {
+	v := f.view()
+
 	blockedByLimits := v.restartRefused(turn) && !v.alreadyOutOfService(turn.Member)
-	return blockedByLimits && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn)
+	return blockedByLimits && slices.ContainsFunc(v.Participants(), f.downUntilItsTurn)
 }
 
 // slowTurnHasStalled reports whether turn, which has stayed in one state for a while, counts as stalled: its member has
 // not claimed it, or has used up half its time without a wait reason.
-func (v fleetRules) slowTurnHasStalled(turn tracking.Turn) bool {
-	halfTimeUsed := v.Local.InStateFor[turn.Member] >= turn.Budget/2
-	slowWithoutReason := halfTimeUsed && v.WaitOf(turn.Member) == nil
+func (f *fleetRules) slowTurnHasStalled(turn tracking.Turn) bool {
+	halfTimeUsed := f.Local.InStateFor[turn.Member] >= turn.Budget/2
+	slowWithoutReason := halfTimeUsed && f.view().WaitOf(turn.Member) == nil
 	return turn.State == tracking.Granted || slowWithoutReason
 }
 
 // mayRevokeStalled reports whether Run.Stalled has room for the member of another stalled turn. If not, such a turn is
 // left to time out.
-func (v fleetRules) mayRevokeStalled() bool { return len(v.Run.Stalled) < MaxListed }
+func (f *fleetRules) mayRevokeStalled() bool { return len(f.Run.Stalled) < MaxListed }
 
 // endStuckRestart ends a fleet member's turn that has its permission to restart, if it will not complete. Otherwise it
 // returns the zero Step.
-func (v fleetRules) endStuckRestart(turn tracking.Turn) Step {
+func (f *fleetRules) endStuckRestart(turn tracking.Turn) Step {
+	v := f.view()
+
 	if v.Run.Wish == tracking.Cancel && v.Replaceable() {
 		return writeRun(v.Abandon(v.Run.CancelledBy, "no member is serving"))
 	}
 
 	// A rollback may continue without a member that has vanished.
 	if left, lost := v.Rules().LostMemberTimeLeft(turn); lost && left == 0 {
-		return v.endLostTurn(turn)
+		return f.endLostTurn(turn)
 	}
 
 	// Otherwise such a member has failed once it is evicted, and a live one would have rolled back.
@@ -113,15 +123,17 @@ func (v fleetRules) endStuckRestart(turn tracking.Turn) Step {
 }
 
 // revokeStalledTurn revokes the turn t, and bars its member from further turns in this run.
-func (v fleetRules) revokeStalledTurn(t tracking.Turn, why string) Step {
-	step := v.dropTurn(t.Member, "member.revoked", "skipped: "+why)
+func (f *fleetRules) revokeStalledTurn(t tracking.Turn, why string) Step {
+	step := f.view().dropTurn(t.Member, "member.revoked", "skipped: "+why)
 	step.Run.Stalled = append(slices.Clone(step.Run.Stalled), t.Member)
 	return step
 }
 
 // LostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of turn, which has missed its
 // heartbeats since its restart. ok is false for any other turn.
-func (v fleetRules) LostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
+func (f *fleetRules) LostMemberTimeLeft(turn tracking.Turn) (left time.Duration, ok bool) {
+	v := f.view()
+
 	rollsBack := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
 	if !rollsBack {
 		return 0, false
@@ -134,17 +146,19 @@ func (v fleetRules) LostMemberTimeLeft(turn tracking.Turn) (left time.Duration, 
 		return 0, false
 	}
 
-	return max(v.timeLeftToReturn(turn), 0), true
+	return max(f.timeLeftToReturn(turn), 0), true
 }
 
 // timeLeftToReturn returns how much longer the member of turn may stay absent after its restart, which is negative if
 // it is overdue. It may take as long as a start, but not beyond the turn's timeout.
-func (v fleetRules) timeLeftToReturn(turn tracking.Turn) time.Duration {
+func (f *fleetRules) timeLeftToReturn(turn tracking.Turn) time.Duration {
+	v := f.view()
+
 	id := turn.Member
 	timeToBecomeHealthy := turn.Confirm
 
 	startLimit := max(timeToBecomeHealthy, SkipTimeout)
-	left := min(startLimit-v.estimatedAbsence(id), v.TurnEnds(turn).Sub(v.Now))
+	left := min(startLimit-f.estimatedAbsence(id), v.TurnEnds(turn).Sub(v.Now))
 
 	if _, listed := v.MemberOf(id); !listed { // the member was evicted
 		left = min(left, timeToBecomeHealthy-v.Local.InStateFor[id])
@@ -154,7 +168,9 @@ func (v fleetRules) timeLeftToReturn(turn tracking.Turn) time.Duration {
 
 // estimatedAbsence returns how long member id has missed its heartbeats. Only the leader times that. Other members
 // estimate it for the status, from the age of the wait reason.
-func (v fleetRules) estimatedAbsence(id string) time.Duration {
+func (f *fleetRules) estimatedAbsence(id string) time.Duration {
+	v := f.view()
+
 	absentFor := v.Local.AbsentFor[id]
 	if wait := v.WaitOf(id); wait != nil && !v.Leads() {
 		return max(absentFor, v.Now.Sub(wait.Since))
@@ -164,7 +180,9 @@ func (v fleetRules) estimatedAbsence(id string) time.Duration {
 
 // endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. That may be a
 // rollback run, or an upgrade that goes back.
-func (v fleetRules) endLostTurn(turn tracking.Turn) Step {
+func (f *fleetRules) endLostTurn(turn tracking.Turn) Step {
+	v := f.view()
+
 	wave := v.CurrentWave()
 
 	// wave.Lost names a member that vanished earlier. If that one still does not serve, this second loss fails the

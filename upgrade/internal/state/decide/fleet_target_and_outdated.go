@@ -72,7 +72,9 @@ func (v *View) Unreadable(to string) error {
 func (v *View) Unshared(version string) bool { return !v.TooOldForData(version) }
 
 // noteGrant updates the fleet's version history.
-func (v fleetRules) noteGrant(run *runstate.Run, member string) {
+func (f *fleetRules) noteGrant(run *runstate.Run, member string) {
+	v := f.view()
+
 	fleet := &run.Fleet
 
 	// A rollback of the fleet's target stops catch-ups to that version, even if the rollback does not finish.
@@ -114,7 +116,9 @@ func withPast(past []string, version string) []string {
 
 // setTarget makes the release of the finished run the fleet's target version, and updates the rollback target. It edits
 // run, a draft, and reads the state before that edit from v.
-func (v fleetRules) setTarget(run *runstate.Run) {
+func (f *fleetRules) setTarget(run *runstate.Run) {
+	v := f.view()
+
 	// Rejected derives some versions from fleet fields. Store its result, so that resetting those fields loses none.
 	run.Rejected = v.Rejected()
 	fleet := &run.Fleet
@@ -134,7 +138,7 @@ func (v fleetRules) setTarget(run *runstate.Run) {
 	if run.Kind == tracking.KindRollback {
 		setTargetAfterRollback(run)
 	} else {
-		v.setTargetAfterUpgrade(run)
+		f.setTargetAfterUpgrade(run)
 	}
 	v.noteHealthy(fleet)
 
@@ -145,18 +149,20 @@ func (v fleetRules) setTarget(run *runstate.Run) {
 
 // setTargetAfterUpgrade makes the release of the finished upgrade run the fleet's target version, and updates
 // Fleet.Before, the version that a rollback restores. run is a draft.
-func (v fleetRules) setTargetAfterUpgrade(run *runstate.Run) {
+func (f *fleetRules) setTargetAfterUpgrade(run *runstate.Run) {
 	fleet := &run.Fleet
 	oldTarget := fleet.Target
 	fleet.Target = run.Archive
 	fleet.Past = withPast(fleet.Past, oldTarget.Version)
 
-	fleet.Before = v.rollbackArchiveAfterUpgrade(run, oldTarget)
+	fleet.Before = f.rollbackArchiveAfterUpgrade(run, oldTarget)
 }
 
 // rollbackArchiveAfterUpgrade returns the release that a fleet's rollback restores after the finished upgrade run,
 // which has replaced oldTarget. It returns the zero Archive if there is none.
-func (v fleetRules) rollbackArchiveAfterUpgrade(run *runstate.Run, oldTarget runstate.Archive) runstate.Archive {
+func (f *fleetRules) rollbackArchiveAfterUpgrade(run *runstate.Run, oldTarget runstate.Archive) runstate.Archive {
+	v := f.view()
+
 	release := run.Archive.Version
 	ranEarlier := v.Rules().ranBefore(release)
 

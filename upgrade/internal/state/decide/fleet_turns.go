@@ -33,7 +33,9 @@ func (v *View) unready(id string) bool {
 }
 
 // grant skips the members that cannot take a turn.
-func (v fleetRules) grant() Step {
+func (f *fleetRules) grant() Step {
+	v := f.view()
+
 	participants := v.Participants()
 	engaged := v.InTurnOrFailed()
 
@@ -55,7 +57,7 @@ func (v fleetRules) grant() Step {
 			done++
 		case v.skipReason(member) != "":
 			skipped = append(skipped, id)
-		case checked == nil && v.delaysFirstTurn(id):
+		case checked == nil && f.delaysFirstTurn(id):
 			// The run's first turn waits a limited time for this member's checks.
 			waited := max(v.Local.WaitedFor[id], v.Local.CoordinatedFor)
 			return Step{Wait: v.fleetSkipTimeout() - waited}
@@ -70,7 +72,7 @@ func (v fleetRules) grant() Step {
 		}
 	}
 
-	if wait := v.holdForSkipped(skipped); wait != nil {
+	if wait := f.holdForSkipped(skipped); wait != nil {
 		return v.waitForAdmission(wait)
 	}
 
@@ -86,18 +88,20 @@ func (v fleetRules) grant() Step {
 
 	switch {
 	case len(due) > 0:
-		return v.grantFetched(due, done, len(participants))
+		return f.grantFetched(due, done, len(participants))
 	case unchecked > 0:
 		return Step{Wait: time.Second}
 	case done == 0 && len(engaged) == 0: // no member is upgraded, has a turn or has failed, so all were skipped
-		return v.handleAllSkipped()
+		return f.handleAllSkipped()
 	}
 	return v.finish(done)
 }
 
 // delaysFirstTurn reports whether a fleet's first turn still waits for the checks of member id. It waits a limited time
 // for the planned members, unless they fetch the release only shortly before their turns.
-func (v fleetRules) delaysFirstTurn(id string) bool {
+func (f *fleetRules) delaysFirstTurn(id string) bool {
+	v := f.view()
+
 	if v.FetchesByWave() || !NoTurnGranted(&v.Run) {
 		return false
 	}
@@ -106,7 +110,9 @@ func (v fleetRules) delaysFirstTurn(id string) bool {
 
 // downUntilItsTurn reports whether member is out of service, and awaits a turn that may restore its service. Such a
 // member goes ahead of one whose restart the availability limits block.
-func (v fleetRules) downUntilItsTurn(member cluster.Member) bool {
+func (f *fleetRules) downUntilItsTurn(member cluster.Member) bool {
+	v := f.view()
+
 	id := string(member.ID)
 	if !v.alreadyOutOfService(id) {
 		return false
@@ -184,7 +190,9 @@ func (v *View) Duplicates() (ids []string) {
 }
 
 // nextStep attends to the duties that only a fleet member has, before and after its step in the run.
-func (v fleetRules) nextStep() Step {
+func (f *fleetRules) nextStep() Step {
+	v := f.view()
+
 	// Handle lost database commits before acting on the record.
 	if step := v.repairRecord(); step.Do != ActNothing {
 		return step
@@ -201,7 +209,7 @@ func (v fleetRules) nextStep() Step {
 	}
 
 	// Forbid a local rollback if the previous binary cannot read the shared data.
-	if v.onlyFallbackIsTooOld() {
+	if f.onlyFallbackIsTooOld() {
 		return Step{Do: ActForbidRollback}
 	}
 	// Allow it again once an operator has retracted that restriction.
@@ -226,7 +234,9 @@ func (v fleetRules) nextStep() Step {
 
 // onlyFallbackIsTooOld reports whether the running binary can read the shared data, but the previous one cannot, which
 // forbids a local rollback. If neither can, the rollback stays possible, because the minimum version may be retracted.
-func (v fleetRules) onlyFallbackIsTooOld() bool {
+func (f *fleetRules) onlyFallbackIsTooOld() bool {
+	v := f.view()
+
 	return v.TooOldForData(v.Local.Fallback) && !v.TooOldForData(v.Local.Version)
 }
 
@@ -238,7 +248,9 @@ const (
 )
 
 // announce lists the first members of waiting in r.Wave.Next, so that in a large fleet they can poll for their grants.
-func (v fleetRules) announce(r *runstate.Run, waiting []string) {
+func (f *fleetRules) announce(r *runstate.Run, waiting []string) {
+	v := f.view()
+
 	if !v.InWaves() || len(v.Members) <= announceFrom {
 		return
 	}
@@ -254,14 +266,16 @@ func (v *View) ComesNext() bool {
 }
 
 // byFitness keeps the order, because a fleet has no replicas.
-func (fleetRules) byFitness(due []string) []string { return due }
+func (*fleetRules) byFitness(due []string) []string { return due }
 
 // toleratesFailure covers even a member that might still restart, or has lost its new binary after acceptance.
-func (fleetRules) toleratesFailure(string, string) bool { return true }
+func (*fleetRules) toleratesFailure(string, string) bool { return true }
 
-func (v fleetRules) toleratesLateFailure() bool {
-	return v.CurrentWave().Number > 1 && v.belowMaxFailures()
+func (f *fleetRules) toleratesLateFailure() bool {
+	return f.view().CurrentWave().Number > 1 && f.view().belowMaxFailures()
 }
 
 // listsAreFull bounds the lists, because any number of members may come and go.
-func (v fleetRules) listsAreFull() bool { return len(v.Run.Joined)+len(v.Run.Left) >= MaxListed }
+func (f *fleetRules) listsAreFull() bool {
+	return len(f.Run.Joined)+len(f.Run.Left) >= MaxListed
+}

@@ -10,22 +10,24 @@ import (
 // This file answers which versions a fleet runs and rolls back to. Its record names the target, because a new machine
 // may start with any version. fleet_target_and_outdated.go maintains that target, and fleet_rollback.go its history.
 
-func (v fleetRules) isTarget(version string) bool { return version == v.Run.Fleet.Target.Version }
+func (f *fleetRules) isTarget(version string) bool { return version == f.Run.Fleet.Target.Version }
 
 // versionToExpect never asks an operator to install a rejected release.
-func (v fleetRules) versionToExpect(recorded string) string {
-	if v.IsRejected(recorded) {
-		return v.latestUsableTarget()
+func (f *fleetRules) versionToExpect(recorded string) string {
+	if f.view().IsRejected(recorded) {
+		return f.view().latestUsableTarget()
 	}
 	return recorded
 }
 
 // versionsShowHistory holds only at the first grant of an upgrade: later, new machines may run any version.
-func (fleetRules) versionsShowHistory(run *runstate.Run) bool {
+func (*fleetRules) versionsShowHistory(run *runstate.Run) bool {
 	return NoTurnGranted(run) && run.RetryOf == ""
 }
 
-func (v fleetRules) predecessorOf(version string) (replaced string, known bool) {
+func (f *fleetRules) predecessorOf(version string) (replaced string, known bool) {
+	v := f.view()
+
 	// A rollback undoes the release Run.From. If the history has that release as the predecessor, keep it, so that a
 	// version from a machine image does not take its place.
 	if v.Run.Kind == tracking.KindRollback && v.Run.From == Before(v.Run.Ran, version) {
@@ -37,22 +39,26 @@ func (v fleetRules) predecessorOf(version string) (replaced string, known bool) 
 	return replaced, ahead == version && replaced != ""
 }
 
-func (v fleetRules) isAlternativeTarget(version, usual string) bool {
+func (f *fleetRules) isAlternativeTarget(version, usual string) bool {
+	v := f.view()
+
 	if usual != "" && !v.anyHas(usual) {
 		return true // the fleet cannot obtain the default target, so any version qualifies
 	}
 
 	// Machine images can bring a newer version to a whole fleet without a run.
-	cameWithImages := !v.isTarget(version) && slices.Contains(v.Run.Ran, version)
+	cameWithImages := !f.isTarget(version) && slices.Contains(v.Run.Ran, version)
 	return cameWithImages && v.precedes(usual, version)
 }
 
 // rollbackAbandoned is never needed, because the record names the target.
-func (fleetRules) rollbackAbandoned() bool { return false }
+func (*fleetRules) rollbackAbandoned() bool { return false }
 
 // historyAfterFailedRollback changes nothing, since members may have caught up with the target.
-func (v fleetRules) historyAfterFailedRollback() []string { return v.Run.Ran }
+func (f *fleetRules) historyAfterFailedRollback() []string { return f.Run.Ran }
 
-func (v fleetRules) commitBarsOlder() bool { return v.Run.Fleet.Oldest != v.Local.Version }
+func (f *fleetRules) commitBarsOlder() bool { return f.Run.Fleet.Oldest != f.Local.Version }
 
-func (v fleetRules) runsCommittedVersion() bool { return v.Local.Version == commonVersion(&v.Run) }
+func (f *fleetRules) runsCommittedVersion() bool {
+	return f.Local.Version == commonVersion(&f.Run)
+}

@@ -27,7 +27,9 @@ func (v *View) AwaitsLeader(t tracking.Turn) bool { return beforeRestart(t) && t
 
 // isLastVoter reports whether member is the last of two or more voters to be upgraded. Voters whose turn has
 // failed are not counted.
-func (v quorumRules) isLastVoter(member string) bool {
+func (q *quorumRules) isLastVoter(member string) bool {
+	v := q.view()
+
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
 	}
@@ -90,8 +92,8 @@ func (v *View) needsSuccessor(turn tracking.Turn) bool {
 
 // skipsForReturns reports whether a step from the turn was to the turn next ends the leader's trial without a verdict,
 // because leadership keeps coming back.
-func (v quorumRules) skipsForReturns(was, next tracking.Turn) bool {
-	wasInTrial := v.AwaitsLeader(was) && was.Snapshot == ""
+func (q *quorumRules) skipsForReturns(was, next tracking.Turn) bool {
+	wasInTrial := q.view().AwaitsLeader(was) && was.Snapshot == ""
 	leavesTrial := next.LeaderTrial == 0 || next.Snapshot != ""
 	return wasInTrial && leavesTrial && was.Returns >= limits.MaxLeadershipReturns
 }

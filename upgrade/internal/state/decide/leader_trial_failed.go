@@ -37,7 +37,9 @@ func (v *View) rollbackBlocker() string {
 }
 
 // leaderFailure returns the failure of the new binary as the leader; nil if it has not failed.
-func (v quorumRules) leaderFailure() *runstate.Failure {
+func (q *quorumRules) leaderFailure() *runstate.Failure {
+	v := q.view()
+
 	hint := ""
 	if v.HadUnknownExits(v.Run.ID) {
 		hint = observation.IntendedExitHint("an exit had an unknown cause")

@@ -12,20 +12,24 @@ import (
 // This file answers what a quorum does about a member that cannot take part: it waits, until the member recovers or an
 // operator excludes it.
 
-func (quorumRules) SkipsMembers() bool { return false }
+func (*quorumRules) SkipsMembers() bool { return false }
 
-func (quorumRules) cannotTakeTurn(string) bool { return false }
+func (*quorumRules) cannotTakeTurn(string) bool { return false }
 
-func (quorumRules) ExcuseMembers(checks []api.Check, _ tracking.Rollout) []api.Check { return checks }
+func (*quorumRules) ExcuseMembers(checks []api.Check, _ tracking.Rollout) []api.Check { return checks }
 
-func (quorumRules) mayStayOutOfRollback() []string { return nil }
+func (*quorumRules) mayStayOutOfRollback() []string { return nil }
 
-func (quorumRules) LostMemberTimeLeft(tracking.Turn) (left time.Duration, ok bool) { return 0, false }
+func (*quorumRules) LostMemberTimeLeft(tracking.Turn) (left time.Duration, ok bool) { return 0, false }
 
-func (v quorumRules) describeAbsent() string { return describeUnreachable(v.UnhealthyExcept("")) }
+func (q *quorumRules) describeAbsent() string {
+	return describeUnreachable(q.view().UnhealthyExcept(""))
+}
 
 // endStuckTurn revokes or fails turn if its member was removed from the cluster. Otherwise it returns the zero Step.
-func (v quorumRules) endStuckTurn(turn tracking.Turn) Step {
+func (q *quorumRules) endStuckTurn(turn tracking.Turn) Step {
+	v := q.view()
+
 	if _, isMember := v.MemberOf(turn.Member); isMember {
 		return Step{}
 	}

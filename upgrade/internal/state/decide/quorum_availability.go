@@ -14,35 +14,37 @@ import (
 // This file answers which members a quorum can spare.
 
 // unhealthyAtGate requires that all participants are healthy.
-func (v quorumRules) unhealthyAtGate(member string) *tracking.Waiting {
-	unhealthy := v.unhealthyBlockingAdmission(member)
+func (q *quorumRules) unhealthyAtGate(member string) *tracking.Waiting {
+	unhealthy := q.unhealthyBlockingAdmission(member)
 	if len(unhealthy) > 0 {
-		return v.unhealthyAtAdmission(member, unhealthy, NameMembers(unhealthy))
+		return q.unhealthyAtAdmission(member, unhealthy, NameMembers(unhealthy))
 	}
 
 	// The member itself must be up too. A stalled member is up.
-	if !v.Healthy(member) && !v.Stalled(member) {
-		return v.unhealthyAtAdmission(member, []string{member}, "it")
+	if !q.view().Healthy(member) && !q.view().Stalled(member) {
+		return q.unhealthyAtAdmission(member, []string{member}, "it")
 	}
 	return nil
 }
 
 // unhealthyAtAdmission returns the wait reason for member, which gets no turn because of the members in unhealthy. The
 // message calls them who.
-func (v quorumRules) unhealthyAtAdmission(member string, unhealthy []string, who string) *tracking.Waiting {
+func (q *quorumRules) unhealthyAtAdmission(member string, unhealthy []string, who string) *tracking.Waiting {
 	return &tracking.Waiting{
 		Gate:    GateAdmission,
 		Reason:  reasons.MemberUnhealthy,
 		Member:  member,
 		Because: unhealthy[:min(len(unhealthy), namedAll)],
-		Message: fmt.Sprintf("%s is not %s while %s does not answer", member, v.gatedVerb(), who),
+		Message: fmt.Sprintf("%s is not %s while %s does not answer", member, q.view().gatedVerb(), who),
 		Do:      "bring it back; the upgrade then continues automatically",
 	}
 }
 
 // unhealthyBlockingAdmission returns the other unhealthy members that keep member from being granted a turn.
-func (v quorumRules) unhealthyBlockingAdmission(member string) []string {
-	ignoresStalled := v.admitsBesideStalled(member)
+func (q *quorumRules) unhealthyBlockingAdmission(member string) []string {
+	v := q.view()
+
+	ignoresStalled := q.admitsBesideStalled(member)
 	return slices.DeleteFunc(v.UnhealthyExcept(member), func(id string) bool {
 		if v.Run.Turn(id) != nil {
 			return true // a member in its turn may be down, and the availability limits account for that
@@ -53,15 +55,15 @@ func (v quorumRules) unhealthyBlockingAdmission(member string) []string {
 
 // admitsBesideStalled reports whether member may get a turn while others are stalled: they are up, but have stopped
 // applying the log. They then count as down only for the quorum.
-func (v quorumRules) admitsBesideStalled(member string) bool {
-	return v.Run.Kind == tracking.KindRollback || v.Stalled(member)
+func (q *quorumRules) admitsBesideStalled(member string) bool {
+	return q.Run.Kind == tracking.KindRollback || q.view().Stalled(member)
 }
 
-func (v quorumRules) tooFewUp(gate, member string) *tracking.Waiting {
-	if wait := v.quorumWithout(gate, member); wait != nil {
+func (q *quorumRules) tooFewUp(gate, member string) *tracking.Waiting {
+	if wait := q.view().quorumWithout(gate, member); wait != nil {
 		return wait
 	}
-	return v.quorumWithOtherTurns(gate, member)
+	return q.quorumWithOtherTurns(gate, member)
 }
 
 // quorumWithOtherTurns returns a wait reason if member is a voter that cannot restart alongside the other active turns,
@@ -69,7 +71,9 @@ func (v quorumRules) tooFewUp(gate, member string) *tracking.Waiting {
 //
 // The ordinary quorum check (quorumWithout) is not enough here. It sees the members of those turns as healthy, and it
 // caps MinAvailable at a majority.
-func (v quorumRules) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
+func (q *quorumRules) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
+	v := q.view()
+
 	entry, _ := v.MemberOf(member)
 	if !entry.Voter || len(v.competingTurns(gate, member)) == 0 {
 		return nil
@@ -129,29 +133,29 @@ func (v *View) quorumWithout(gate, member string) *tracking.Waiting {
 	}
 }
 
-func (v quorumRules) countsAsInService(member cluster.Member) bool {
-	return v.isHealthy(member) && !v.OnTrial(string(member.ID))
+func (q *quorumRules) countsAsInService(member cluster.Member) bool {
+	return q.view().isHealthy(member) && !q.view().OnTrial(string(member.ID))
 }
 
-func (quorumRules) restartsWhileDown(string) bool { return false }
+func (*quorumRules) restartsWhileDown(string) bool { return false }
 
-func (quorumRules) exemptFromMaxDown() int { return 0 }
+func (*quorumRules) exemptFromMaxDown() int { return 0 }
 
-func (v quorumRules) WithinMaxDown(settings tracking.Rollout, _ string) error {
-	return v.checkUnreachable(settings)
+func (q *quorumRules) WithinMaxDown(settings tracking.Rollout, _ string) error {
+	return q.view().checkUnreachable(settings)
 }
 
-func (v quorumRules) minimumUp() int { return cluster.Needed(v.Members) }
+func (q *quorumRules) minimumUp() int { return cluster.Needed(q.Members) }
 
-func (quorumRules) neededForQuorum(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 }
+func (*quorumRules) neededForQuorum(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 }
 
-func (v quorumRules) Quorumless() bool {
-	voters, _ := v.Voters()
-	return voters > 0 && !slices.ContainsFunc(v.Members, v.neededForQuorum)
+func (q *quorumRules) Quorumless() bool {
+	voters, _ := q.view().Voters()
+	return voters > 0 && !slices.ContainsFunc(q.Members, q.neededForQuorum)
 }
 
-func (v quorumRules) Indispensable(down ...string) []string {
-	members := slices.Clone(v.Members)
+func (q *quorumRules) Indispensable(down ...string) []string {
+	members := slices.Clone(q.Members)
 	for i, m := range members {
 		members[i].Healthy = !slices.Contains(down, string(m.ID))
 	}
@@ -183,7 +187,9 @@ func safeToStop(members []cluster.Member) func(cluster.Member) error {
 
 // checkStart requires that all members are reachable or excluded, and that each can restart without an outage, unless
 // the operator allows one. With two voters, neither can.
-func (v quorumRules) checkStart(launch Launch, excluded []string) error {
+func (q *quorumRules) checkStart(launch Launch, excluded []string) error {
+	v := q.view()
+
 	var down []string
 	for _, m := range v.Members {
 		id := string(m.ID)
@@ -204,13 +210,13 @@ func (v quorumRules) checkStart(launch Launch, excluded []string) error {
 	if launch.AllowOutage || v.Standalone() {
 		return nil
 	}
-	return v.checkEachCanRestart(excluded)
+	return q.checkEachCanRestart(excluded)
 }
 
 // checkEachCanRestart returns a refusal if the restart of any one member would cause an outage. It assumes that the
 // excluded members are down, and all others are up.
-func (v quorumRules) checkEachCanRestart(excluded []string) error {
-	members := slices.Clone(v.Members)
+func (q *quorumRules) checkEachCanRestart(excluded []string) error {
+	members := slices.Clone(q.Members)
 	for i, m := range members {
 		members[i].Healthy = !slices.Contains(excluded, string(m.ID))
 	}
@@ -223,7 +229,7 @@ func (v quorumRules) checkEachCanRestart(excluded []string) error {
 
 		err := checkStop(m)
 		if risk, ok := errors.AsType[*cluster.QuorumError](err); ok {
-			return v.refuseOutageAtStart(string(m.ID), risk, err)
+			return q.refuseOutageAtStart(string(m.ID), risk, err)
 		}
 	}
 	return nil
@@ -231,8 +237,8 @@ func (v quorumRules) checkEachCanRestart(excluded []string) error {
 
 // refuseOutageAtStart returns the refusal of a run in which the restart of member would cause an outage. risk is the
 // quorum error in err.
-func (v quorumRules) refuseOutageAtStart(member string, risk *cluster.QuorumError, err error) *api.Refusal {
-	if v.Rules().Quorumless() {
+func (q *quorumRules) refuseOutageAtStart(member string, risk *cluster.QuorumError, err error) *api.Refusal {
+	if q.view().Rules().Quorumless() {
 		return &api.Refusal{
 			Kind:   api.NotReady,
 			Reason: reasons.QuorumAtRisk,

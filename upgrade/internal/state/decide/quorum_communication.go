@@ -10,27 +10,31 @@ import (
 // once, and by asking directly.
 
 // currentReport relies on the reports only during a run. In a rolling restart or drain, only the member's reply counts.
-func (v quorumRules) currentReport(id string) runstate.Report {
+func (q *quorumRules) currentReport(id string) runstate.Report {
+	v := q.view()
+
 	if v.Run.Restart.InProgress() && !UnderWay(&v.Run) {
 		return v.Local.Replies[id]
 	}
 	return v.Reports[id]
 }
 
-func (v quorumRules) confirmedBoot(member string) string { return v.Local.Replies[member].Boot }
+func (q *quorumRules) confirmedBoot(member string) string { return q.Local.Replies[member].Boot }
 
-func (quorumRules) changesArriveLate() bool { return false }
+func (*quorumRules) changesArriveLate() bool { return false }
 
-func (v quorumRules) throttlesReads() bool { return len(v.Members) > LargeCluster }
+func (q *quorumRules) throttlesReads() bool { return len(q.Members) > LargeCluster }
 
-func (v quorumRules) onlyWaitsInRun() bool { return v.isCheckedOrDone() }
+func (q *quorumRules) onlyWaitsInRun() bool { return q.view().isCheckedOrDone() }
 
 // membershipPoll is half a second, and grows in clusters of more than ten members, where polling costs more.
-func (v quorumRules) membershipPoll() time.Duration {
+func (q *quorumRules) membershipPoll() time.Duration {
+	v := q.view()
+
 	if v.Standalone() && v.Leads() {
 		return 0 // there is no other member to watch
 	}
 	return max(500*time.Millisecond, time.Duration(len(v.Members))*50*time.Millisecond)
 }
 
-func (v quorumRules) observeWaits(t *Timers, now time.Time) { t.observeWaits(now, v.View) }
+func (q *quorumRules) observeWaits(t *Timers, now time.Time) { t.observeWaits(now, q.view()) }

@@ -11,16 +11,16 @@ import (
 
 // This file answers which rolling restarts and drains a quorum allows.
 
-func (v quorumRules) restartRisksOutage(restart *tracking.Restart) bool {
+func (q *quorumRules) restartRisksOutage(restart *tracking.Restart) bool {
 	isPending := func(id string) bool { return slices.Contains(restart.Pending, id) }
-	return slices.ContainsFunc(v.Indispensable(), isPending)
+	return slices.ContainsFunc(q.Indispensable(), isPending)
 }
 
-func (quorumRules) checkInstalledRestart() error { return nil }
+func (*quorumRules) checkInstalledRestart() error { return nil }
 
 // checkDrain refuses to drain a standalone server, unless the operator allows the outage.
-func (v quorumRules) checkDrain(drain *tracking.Restart) error {
-	if !v.Standalone() || drain.Rules.AllowOutage {
+func (q *quorumRules) checkDrain(drain *tracking.Restart) error {
+	if !q.view().Standalone() || drain.Rules.AllowOutage {
 		return nil
 	}
 	return &api.Refusal{
@@ -34,11 +34,11 @@ func (v quorumRules) checkDrain(drain *tracking.Restart) error {
 
 // isDownForDrain is never true, because a membership may take a member's health from the route that the drain fails.
 // The member is asked directly instead.
-func (quorumRules) isDownForDrain(string) bool { return false }
+func (*quorumRules) isDownForDrain(string) bool { return false }
 
 // beforeRestartOf counts member as healthy, since the restart may fix it.
-func (v quorumRules) beforeRestartOf(member string) *View {
-	view := *v.View
+func (q *quorumRules) beforeRestartOf(member string) *View {
+	view := *q.view()
 	view.Reports = nil // they are current only during a run
 
 	view.Members = slices.Clone(view.Members)

@@ -3,7 +3,9 @@ package decide
 // This file answers when a quorum has staged a release.
 
 // coordinateStaging requires that every participant has the release. One refusal fails the run.
-func (v quorumRules) coordinateStaging() Step {
+func (q *quorumRules) coordinateStaging() Step {
+	v := q.view()
+
 	participants := v.Participants()
 	for _, member := range participants {
 		lack := v.Reports[string(member.ID)].Lacks
@@ -21,4 +23,4 @@ func (v quorumRules) coordinateStaging() Step {
 	return Step{}
 }
 
-func (quorumRules) StoresOnly(string, uint64, uint64) bool { return false }
+func (*quorumRules) StoresOnly(string, uint64, uint64) bool { return false }

@@ -18,11 +18,13 @@ import (
 //   - A retry is a new run with the same archive, so it needs new checks. A member runs them in the same loop in which
 //     it would restart, so a permission left from the earlier run cannot be overlooked.
 
-func (v quorumRules) nextStep() Step { return v.nextByRole() }
+func (q *quorumRules) nextStep() Step { return q.view().nextByRole() }
 
 // grant returns the step that grants the next turns, or ends the run if no member is left. Non-voters go first, and the
 // current leader goes last.
-func (v quorumRules) grant() Step {
+func (q *quorumRules) grant() Step {
+	v := q.view()
+
 	participants := v.Participants()
 	inTurnOrFailed := v.InTurnOrFailed()
 	var due, dueLeader []string
@@ -43,7 +45,7 @@ func (v quorumRules) grant() Step {
 		// No member is changed before all have passed their checks.
 		check := report.Checked
 		if check == nil || check.Run != v.Run.ID {
-			return v.waitForCheck(member)
+			return q.waitForCheck(member)
 		}
 		if why := v.WhyLibraryTooOld(id); why != "" { // it has joined, or was replaced, since the start
 			return v.failNotReady(id, reasons.EarlierVersion, why, done)
@@ -70,7 +72,9 @@ func (v quorumRules) grant() Step {
 }
 
 // waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.
-func (v quorumRules) waitForCheck(m cluster.Member) Step {
+func (q *quorumRules) waitForCheck(m cluster.Member) Step {
+	v := q.view()
+
 	if len(v.Run.Turns) > 0 {
 		return Step{} // neither fail the run nor record a wait while turns are active
 	}
@@ -91,7 +95,7 @@ func (v quorumRules) waitForCheck(m cluster.Member) Step {
 		return Step{Wait: left}
 	}
 
-	wait := v.uncheckedMemberWait(id)
+	wait := q.uncheckedMemberWait(id)
 	wait.Because = []string{id}
 	wait.Until = v.Now.Add(left)
 	wait.Owner = "the run's timeout for " + id
@@ -99,9 +103,9 @@ func (v quorumRules) waitForCheck(m cluster.Member) Step {
 }
 
 // uncheckedMemberWait explains to the operator that the run waits for the checks of the unhealthy member id.
-func (v quorumRules) uncheckedMemberWait(id string) *tracking.Waiting {
-	if v.OnTrial(id) { // the binary on trial may be the cause
-		wait := trialWait(id, v.Reports[id].Version)
+func (q *quorumRules) uncheckedMemberWait(id string) *tracking.Waiting {
+	if q.view().OnTrial(id) { // the binary on trial may be the cause
+		wait := trialWait(id, q.Reports[id].Version)
 		wait.Message += "; it is not healthy, or does not answer"
 		wait.Do = "wait for the end of its trial, or bring it back" + orRetryWithout(id)
 		return wait
@@ -133,7 +137,9 @@ func nonVotersFirst(members []cluster.Member) iter.Seq[cluster.Member] {
 
 // byFitness sorts due, the members that await a turn, by the condition of their replicas. It keeps the order of those
 // with the same rank.
-func (v quorumRules) byFitness(due []string) []string {
+func (q *quorumRules) byFitness(due []string) []string {
+	v := q.view()
+
 	const first, unchanged, last = -1, 0, 1
 	rank := func(id string) int {
 		standing := v.Standing(id)
@@ -157,20 +163,20 @@ func (v quorumRules) byFitness(due []string) []string {
 
 // noteGrant marks the turn of the last voter, so that it keeps its old binary until the new one has passed a trial as
 // the leader.
-func (v quorumRules) noteGrant(run *runstate.Run, member string) {
-	if AnalyzesCanaries(&v.Run) && v.isLastVoter(member) {
+func (q *quorumRules) noteGrant(run *runstate.Run, member string) {
+	if AnalyzesCanaries(&q.Run) && q.isLastVoter(member) {
 		run.Turn(member).LeaderTrial = 1
 	}
 }
 
-func (quorumRules) announce(*runstate.Run, []string) {}
+func (*quorumRules) announce(*runstate.Run, []string) {}
 
-func (v quorumRules) toleratesFailure(member, reason string) bool {
+func (q *quorumRules) toleratesFailure(member, reason string) bool {
 	mightStillRestart := reason == reasons.MemberTimeout || reason == reasons.RemovedByTheCluster
-	lostAcceptedBinary := v.reverted(member) != nil
+	lostAcceptedBinary := q.view().reverted(member) != nil
 	return !mightStillRestart && !lostAcceptedBinary
 }
 
-func (quorumRules) toleratesLateFailure() bool { return false }
+func (*quorumRules) toleratesLateFailure() bool { return false }
 
-func (quorumRules) listsAreFull() bool { return false }
+func (*quorumRules) listsAreFull() bool { return false }

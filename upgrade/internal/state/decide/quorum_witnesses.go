@@ -16,9 +16,11 @@ import (
 
 // Witnesses returns the other members that must confirm that they are applying the log before step is taken. transfer
 // reports whether step leads to a leadership transfer.
-func (v quorumRules) Witnesses(step Step) (members []cluster.Member, transfer bool) {
-	if v.restartReliesOnVoters(&step) {
-		return v.ableWitnesses(&v.Run, nil, true), false
+func (q *quorumRules) Witnesses(step Step) (members []cluster.Member, transfer bool) {
+	v := q.view()
+
+	if q.restartReliesOnVoters(&step) {
+		return q.ableWitnesses(&v.Run, nil, true), false
 	}
 
 	// step.Run is the run as the step would write it.
@@ -37,7 +39,7 @@ func (v quorumRules) Witnesses(step Step) (members []cluster.Member, transfer bo
 		}
 
 		switch {
-		case v.skipsForReturns(*before, turn):
+		case q.skipsForReturns(*before, turn):
 			// The leader's trial is skipped if leadership keeps coming back. The cause may be a crash that the last
 			// leader has not reported yet, so the skip needs the same witnesses as a voter's restart.
 			restartsVoter = true
@@ -54,12 +56,15 @@ func (v quorumRules) Witnesses(step Step) (members []cluster.Member, transfer bo
 	if !reliesOnVoters && len(accepted) == 0 {
 		return nil, false
 	}
-	return v.ableWitnesses(&step.Run, accepted, reliesOnVoters), transfer
+	return q.ableWitnesses(&step.Run, accepted, reliesOnVoters), transfer
 }
 
 // ableWitnesses returns the members to ask before a step writes next as the run: those in named and, if the step
 // relies on voters, the healthy voters without a turn. Only a member with a recent library can answer.
-func (v quorumRules) ableWitnesses(next *runstate.Run, named []string, reliesOnVoters bool) (members []cluster.Member) {
+func (q *quorumRules) ableWitnesses(next *runstate.Run, named []string,
+	reliesOnVoters bool) (members []cluster.Member) {
+	v := q.view()
+
 	for _, member := range v.Members {
 		id := string(member.ID)
 		reliedOn := reliesOnVoters && member.Voter && member.Healthy && !HasTurn(next, id)
@@ -73,7 +78,9 @@ func (v quorumRules) ableWitnesses(next *runstate.Run, named []string, reliesOnV
 
 // restartReliesOnVoters reports whether step transfers leadership, grants a turn or permits a restart, as a part of a
 // rolling restart or drain.
-func (v quorumRules) restartReliesOnVoters(step *Step) bool {
+func (q *quorumRules) restartReliesOnVoters(step *Step) bool {
+	v := q.view()
+
 	if step.Do == ActTransferLeadership {
 		return v.Run.Turn(v.Self) == nil
 	}
@@ -82,23 +89,25 @@ func (v quorumRules) restartReliesOnVoters(step *Step) bool {
 
 // DrainWitnesses returns the members that must confirm their progress before the absence of member is reserved: the
 // other voters, and member itself. It returns nil unless that member is drained.
-func (v quorumRules) DrainWitnesses(member string) []cluster.Member {
-	if !situation.OutOfRotation(v.Run.Restart, member) {
+func (q *quorumRules) DrainWitnesses(member string) []cluster.Member {
+	if !situation.OutOfRotation(q.Run.Restart, member) {
 		return nil
 	}
 	const reliesOnVoters = true
-	return v.ableWitnesses(&v.Run, []string{member}, reliesOnVoters)
+	return q.ableWitnesses(&q.Run, []string{member}, reliesOnVoters)
 }
 
 // ReliedOn returns the other voters that must stay up if step grants a turn or permits a restart. The control loop asks
 // them whether they are shutting down, even if the step needs no witnesses, as in a rollback.
-func (v quorumRules) ReliedOn(step Step) (members []cluster.Member) {
+func (q *quorumRules) ReliedOn(step Step) (members []cluster.Member) {
+	v := q.view()
+
 	// Only a step that writes a new state of the current run (step.Run) can grant or permit anything.
 	if step.Do != ActSwap || step.Run.ID != v.Run.ID {
 		return nil
 	}
 
-	if !slices.ContainsFunc(step.Run.Turns, v.newlyReliesOnVoters) {
+	if !slices.ContainsFunc(step.Run.Turns, q.newlyReliesOnVoters) {
 		return nil
 	}
 
@@ -115,7 +124,9 @@ func (v quorumRules) ReliedOn(step Step) (members []cluster.Member) {
 
 // newlyReliesOnVoters reports whether turn, as a step would write it, is granted or permitted to restart by that step,
 // and needs the other voters to stay up.
-func (v quorumRules) newlyReliesOnVoters(turn tracking.Turn) bool {
+func (q *quorumRules) newlyReliesOnVoters(turn tracking.Turn) bool {
+	v := q.view()
+
 	if !leadsToRestart(v.Run.Turn(turn.Member), &turn) {
 		return false
 	}

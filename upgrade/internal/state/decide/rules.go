@@ -26,17 +26,23 @@ type Rules interface {
 
 // quorumRules are the rules of a cluster whose members are known individually, and are waited for. A standalone server
 // is a quorum of one, and a fixed list of servers may have a minimum in place of a majority.
-type quorumRules struct{ *View }
+type quorumRules View
+
+func (q *quorumRules) view() *View { return (*View)(q) }
 
 // fleetRules are the rules of identical replicas that may join and leave at any time.
-type fleetRules struct{ *View }
+type fleetRules View
+
+func (f *fleetRules) view() *View { return (*View)(f) }
 
 // Rules returns the rules that apply to the members of v. They read v itself, and not a copy.
+//
+// Both types are defined from View. Embedding it would add a wrapper for each method to every binary.
 func (v *View) Rules() Rules {
 	if v.Fleet {
-		return fleetRules{v}
+		return (*fleetRules)(v)
 	}
-	return quorumRules{v}
+	return (*quorumRules)(v)
 }
 
 // availabilityRules answer which members can be spared.

@@ -22,7 +22,8 @@ func TestMethodsDoNotAssignToTheirView(t *testing.T) {
 		receiver := method.Recv.List[0].Names[0].Name
 		for _, target := range assignmentTargets(method.Body) {
 			text := types.ExprString(target)
-			if text == "*"+receiver || strings.HasPrefix(text, receiver+".") {
+			throughReceiver := text == "*"+receiver || strings.HasPrefix(text, receiver+".")
+			if throughReceiver || strings.HasPrefix(text, "v.") { // the rules call their view v too
 				t.Errorf("%s: %s assigns to %s; give it a value receiver",
 					files.Position(target.Pos()), method.Name, text)
 			}
@@ -49,7 +50,7 @@ func viewPointerMethods(t *testing.T, files *token.FileSet) (methods []*ast.Func
 				continue
 			}
 			switch types.ExprString(f.Recv.List[0].Type) {
-			case "*View", "fleetRules", "quorumRules":
+			case "*View", "*fleetRules", "*quorumRules":
 				methods = append(methods, f)
 			}
 		}
