@@ -142,8 +142,9 @@ func (d *demo) measureBaseline(ctx context.Context) error {
 		return err
 	}
 	for _, n := range order {
+		// After a signal that it can catch, the library would transfer leadership. A server without it just exits.
 		begin := time.Now()
-		n.stop()
+		n.unsupervise().Kill()
 		if err := n.start(); err != nil {
 			return err
 		}

@@ -107,13 +107,17 @@ func (n *node) supervise(p *show.Process) {
 
 // stop stops the server, and keeps the supervisor from restarting it.
 func (n *node) stop() {
-	n.mu.Lock()
-	n.stopping = true
-	p := n.process
-	n.mu.Unlock()
-	if p != nil {
+	if p := n.unsupervise(); p != nil {
 		p.Stop()
 	}
+}
+
+// unsupervise keeps the supervisor from restarting the server, and returns its process, if it has been started.
+func (n *node) unsupervise() *show.Process {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stopping = true
+	return n.process
 }
 
 // kill kills the server with SIGKILL. The supervisor restarts it.
