@@ -282,6 +282,7 @@ func TestNoRetryAfterAnOperator(t *testing.T) {
 		"rollback": func(s *scene, w *world) {
 			s.begins(retrying)
 			w.outage()
+			s.after(time.Second) // the last result of the Ready hook would still count
 			s.RollsBack("m1", api.RollbackOptions{By: "jane"})
 		},
 		"put-back": func(s *scene, w *world) {
