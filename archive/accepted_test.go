@@ -118,6 +118,7 @@ func (p published) within(folder string) []archivertest.File {
 
 // However an archive is repacked or damaged, it is either refused or yields exactly the published release.
 func TestAcceptedIsTheSame(t *testing.T) {
+	tiertest.Slow(t)
 	p := publish(t)
 	tools := slices.Sorted(maps.Keys(archivertest.Tools))
 	harmless, seeds := uint64(0), uint64(150)

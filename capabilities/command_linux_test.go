@@ -1,9 +1,14 @@
 package capabilities
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+)
 
 // A command that has succeeded may leave a child that keeps its output open.
 func TestCommandLeavesAChild(t *testing.T) {
+	tiertest.Slow(t)
 	if err := (File{Command: `sh -c 'sleep 5 &'`}).run(t.Context(), "dst", "src", set{}); err != nil {
 		t.Error(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // statics returns the handles of all members of a fixed cluster. Names are as
@@ -35,6 +36,7 @@ func statics(line string, probe func(context.Context, cluster.Member) (cluster.M
 }
 
 func TestSingle(t *testing.T) {
+	tiertest.Slow(t)
 	clustertest.TestMembership(t, func(t *testing.T) []cluster.Membership {
 		return []cluster.Membership{cluster.Single("m1", "https://10.0.0.1:8092")}
 	})
@@ -46,6 +48,7 @@ func TestSingle(t *testing.T) {
 }
 
 func TestStatic(t *testing.T) {
+	tiertest.Slow(t)
 	answers := func(_ context.Context, m cluster.Member) (cluster.Member, error) {
 		m.Healthy = true
 		return m, nil
@@ -65,6 +68,7 @@ func TestStatic(t *testing.T) {
 
 // A fixed list has no log, and so neither Stall nor Write.
 func TestStaticWithFaults(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	clustertest.TestCluster(t, func(*testing.T) clustertest.Cluster {
 		c := clustertest.Cluster{Members: statics("m2 m3* m1", nil)}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 )
@@ -29,6 +30,7 @@ func open(t *testing.T, path string) *tracking.File {
 }
 
 func TestFile(t *testing.T) {
+	tiertest.Slow(t)
 	trackingtest.TestStore(t, func(t *testing.T) (a, b tracking.Store) {
 		f := open(t, filepath.Join(t.TempDir(), "record.json"))
 		return f, f

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -109,6 +110,7 @@ func TestStatusShowsARunningCommittedHook(t *testing.T) {
 
 // The leader's loop has to go on, or the others would get no turn.
 func TestUpgradeWaitsForTheCommittedHook(t *testing.T) {
+	tiertest.Slow(t)
 	tests := []struct {
 		name       string
 		members    []string
@@ -166,6 +168,7 @@ func TestUpgradeThatWaitsForTheCommittedHookCanBeCancelled(t *testing.T) {
 }
 
 func TestRestartWaitsForTheCommittedHook(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		hook := newStuckHook(t)
 		f := committedWith(t, "m2", hook.call, "m1", "m2", "m3")

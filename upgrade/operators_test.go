@@ -62,6 +62,7 @@ func justRolledBack(t *testing.T) *Cluster {
 // Two operators send conflicting requests to two members at once, around a rollback. At most one succeeds, and the
 // other is refused with a reason. Every run ends, and the record matches what the machines run.
 func TestTwoOperators(t *testing.T) {
+	tiertest.Slow(t)
 	for _, c := range []struct {
 		when  string
 		fleet func(*testing.T) *Cluster

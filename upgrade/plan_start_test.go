@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -45,6 +46,7 @@ func newPlanScene(t *testing.T, random *rand.Rand) planScene {
 
 // A plan is ready exactly if a start with its options and its ID is accepted, and it lists those that take part.
 func TestPlanIsReadyIfStartIsAccepted(t *testing.T) {
+	tiertest.Slow(t)
 	outcomes := map[string]int{}
 	for seed := range uint64(60) {
 		InBubble(t, fmt.Sprint(seed), func(t *testing.T) {
@@ -147,6 +149,7 @@ func TestPlanStatesTheCostOfAnExclusion(t *testing.T) {
 
 // A retry that a check of any member would fail is refused, and leaves the failed run in place.
 func TestRetryIsRefusedBeforeItChangesAnything(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) { UnreadyAs(c, "1.1.0", "no cache") }, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
@@ -170,6 +173,7 @@ func TestRetryIsRefusedBeforeItChangesAnything(t *testing.T) {
 
 // A restart or a retry is refused beforehand if another member could not start again.
 func TestAnotherMembersSettingsRefuseBeforehand(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) { UnreadyAs(c, "1.1.0", "no cache") }, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -44,6 +45,7 @@ func reinstalledWithoutM3(t *testing.T, version string) *Cluster {
 
 // A member that missed an upgrade does not change the rollback target by keeping that release from an earlier attempt.
 func TestRollbackAfterExcludedMemberReturns(t *testing.T) {
+	tiertest.Slow(t)
 	for name, c := range map[string]struct {
 		version string
 		then    func(*Cluster)

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -96,6 +97,7 @@ func rollbackState(f *Cluster) string {
 
 // A preview changes nothing, and gets the refusal of the request, or names the members that then change their version.
 func TestRollbackPlanIsWhatHappens(t *testing.T) {
+	tiertest.Slow(t)
 	for i, name := range slices.Sorted(maps.Keys(pastsOfRollback)) {
 		for seed := range uint64(2) {
 			InBubble(t, fmt.Sprint(name, "/", seed), func(t *testing.T) {

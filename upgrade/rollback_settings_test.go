@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -33,6 +34,7 @@ func objectsAs(t *testing.T, oldFile *atomic.Bool) *Cluster {
 // What the departing version thinks of the previous settings only warns an operator, whichever member is asked, and at
 // every gate of the run.
 func TestRollbackWithThePreviousSettings(t *testing.T) {
+	tiertest.Slow(t)
 	tests := []struct {
 		name string
 		at   string

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -16,6 +17,7 @@ import (
 
 // Checks that Start can skip do not block staging, and a skip applies on every member until the run ends.
 func TestSkippedToTheEnd(t *testing.T) {
+	tiertest.Slow(t)
 	for name, c := range map[string]struct{ stage, start, server []string }{
 		"at the start":   {nil, []string{"restart-method"}, nil},
 		"at the staging": {[]string{"restart-method"}, nil, nil},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -185,6 +186,7 @@ func wantStale(t *testing.T, source statusSource, reason, headline string) upgra
 const oneOfThree = "There is no quorum: 1 of 3 voters answers, and 2 are needed"
 
 func TestStatusWithoutQuorum(t *testing.T) {
+	tiertest.Slow(t)
 	for name, broken := range map[string]faults{
 		"killed":            {store: blocks, peers: fails},
 		"frozen":            {store: blocks, peers: blocks},

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -44,6 +45,7 @@ func stageWithout(f *Cluster, at string, forget ...string) error {
 }
 
 func TestClusterWithATooOldMember(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "staging and the check name it", func(t *testing.T) {
 		f := withOlderMember(t, "m3")
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -156,6 +157,7 @@ func (h hangsInTransfer) TransferLeadership(context.Context, cluster.MemberID) e
 }
 
 func TestStoppingMemberCountsAsDown(t *testing.T) {
+	tiertest.Slow(t)
 	// In each of these, m3 begins its shutdown when m2 has drained, and m2 must then not restart.
 	for name, begin := range map[string]func(*Cluster) error{
 		"an upgrade": func(f *Cluster) error {

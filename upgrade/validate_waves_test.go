@@ -163,6 +163,7 @@ func waves(sizes string) upgrade.StartOptions {
 }
 
 func TestWavesGoAsPlanned(t *testing.T) {
+	tiertest.Slow(t)
 	inWaveFleet(t, 10, nil, func(t *testing.T, f *waveFleet) {
 		opt := waves("1, 20%,4")
 		Stage(t, f.At("m00"), "1.1.0")

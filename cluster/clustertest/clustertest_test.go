@@ -10,9 +10,11 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 func TestSim(t *testing.T) {
+	tiertest.Slow(t)
 	for name, ids := range map[string][]cluster.MemberID{"three": {"m2", "m3", "m1"}, "five": {"e", "d", "c", "b", "a"}, "one": {"m1"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // the test mostly waits
@@ -36,6 +38,7 @@ func TestSim(t *testing.T) {
 }
 
 func TestSimThatRefuses(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	clustertest.TestMembership(t, func(t *testing.T) []cluster.Membership {
 		s := clustertest.NewSim("m1", "m2", "m3")

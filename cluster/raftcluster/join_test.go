@@ -37,6 +37,7 @@ func TestJoinMembership(t *testing.T) {
 
 // This test moves large values, so it does not run in parallel.
 func TestJoinStore(t *testing.T) {
+	tiertest.Slow(t)
 	trackingtest.TestStore(t, func(t *testing.T) (a, b tracking.Store) {
 		f := newJoined(t, 3)
 		return f.servers[0].node.Tracking, f.servers[2].node.Tracking

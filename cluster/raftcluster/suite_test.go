@@ -8,11 +8,13 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 )
 
 func TestMembership(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	t.Run("one", func(t *testing.T) {
 		t.Parallel()
@@ -27,6 +29,7 @@ func TestMembership(t *testing.T) {
 }
 
 func TestStore(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, voters := range map[string]int{"one": 1, "three": 3} {
 		t.Run(name, func(t *testing.T) {

@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/deptest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // TestNoWriteFollowsALink reads every call with which the library can open a file for writing, so a new file cannot be
 // left out. Each must create the file exclusively or refuse a link. durable.OpenFile and durable.WriteFile do.
 func TestNoWriteFollowsALink(t *testing.T) {
+	tiertest.Slow(t)
 	exempt := map[string]string{
 		"cluster/raftcluster/raftnode/democerts/democerts.go":                "certificates for a demo",
 		"internal/localpg/localpg.go":                                        "a log in a new temporary directory",

@@ -9,10 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // Code uses the constants, and each constant is used.
 func TestNoLiterals(t *testing.T) {
+	tiertest.Slow(t)
 	set := token.NewFileSet()
 	packages := source(t, set)
 	known := sentences(t, packages[self])

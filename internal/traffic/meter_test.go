@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 type routes = map[string]Counts
@@ -184,6 +186,7 @@ func TestConcurrentRequestsAddUp(t *testing.T) {
 }
 
 func TestMemoryIsBounded(t *testing.T) {
+	tiertest.Slow(t)
 	heap := func() int64 { runtime.GC(); return ReadUsage().Heap }
 	m, random, before := New(), rand.New(rand.NewPCG(1, 2)), heap()
 	word := func() string {

@@ -62,6 +62,7 @@ func randomVersions(t *testing.T, n int) []string {
 
 // Every order that the rules for packages add is that of the real tools.
 func TestPackageOrderIsThatOfDpkgAndRPM(t *testing.T) {
+	tiertest.Slow(t)
 	versions := randomVersions(t, 1000)
 	var pairs strings.Builder // a line for each pair, the older version first
 	for i, a := range versions[1:] {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -307,6 +308,7 @@ func (s *memory) count() uint64 {
 }
 
 func TestBrokenStores(t *testing.T) {
+	tiertest.Slow(t)
 	caught := map[string]bool{}
 	for _, broken := range append(brokenSwaps(), brokenWaits()...) {
 		caught[broken.clause] = true

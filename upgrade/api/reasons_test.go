@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -48,6 +49,7 @@ func wantWait(t *testing.T, p *Proc, reason string) {
 }
 
 func TestReasonsOfFailedRuns(t *testing.T) {
+	tiertest.Slow(t)
 	for _, c := range []struct {
 		edit func(*upgrade.Config)
 		want string

@@ -21,6 +21,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -149,6 +150,7 @@ func TestStopIsTooSlow(t *testing.T) {
 // A process that fails or shuts down before serving leaves queued clients for the next one. It calls only the stop
 // functions of OnStop.
 func TestEndBeforeServing(t *testing.T) {
+	tiertest.Slow(t)
 	for _, keys := range [][]string{nil, {os.Args[0]}} {
 		s, closed := booted(t), false
 		ctx, cancel := context.WithCancel(t.Context())
@@ -168,6 +170,7 @@ func TestEndBeforeServing(t *testing.T) {
 
 // After Run has failed, Close really closes a socket, unless the binary is on trial.
 func TestCloseAfterAFailure(t *testing.T) {
+	tiertest.Slow(t)
 	for _, from := range []string{"", "0.9.0"} {
 		s, addr := booted(t), proctest.Listen(t).Addr().String()
 		s.Started.UpgradedFrom, s.Keys = from, []string{os.Args[0]} // not a valid key

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -38,6 +39,7 @@ func migrate(t *testing.T, backend *fleettest.Memory) {
 
 // An old image that omits CatchUp, or sets Fleet after it, accepts no client while it is outdated.
 func TestOutdatedStartWithoutCatchUp(t *testing.T) {
+	tiertest.Slow(t)
 	for name, test := range map[string]struct {
 		outdated, catchUpFirst bool
 		wantClient             bool

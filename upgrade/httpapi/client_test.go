@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -82,6 +83,7 @@ func TestClientCalls(t *testing.T) {
 }
 
 func TestRefusalsComeBack(t *testing.T) {
+	tiertest.Slow(t)
 	for _, kind := range []upgrade.Kind{upgrade.Invalid, upgrade.Short, upgrade.Untrusted, upgrade.Forbidden, upgrade.NotFound, upgrade.Conflict,
 		upgrade.NotReady, upgrade.TooLarge, upgrade.NoSpace, upgrade.Busy, upgrade.Unavailable, upgrade.Unsupported} {
 		want := &upgrade.Refusal{Kind: kind, Reason: "Because", Message: "no", Remedy: "Do.", Member: "m1", Gate: "B", Until: at,

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -118,6 +119,7 @@ func TestContractTranscripts(t *testing.T) {
 
 // drpcli asks for the tag by HEAD and sends it back with Prefer.
 func TestContractNotModified(t *testing.T) {
+	tiertest.Slow(t)
 	s := serve(t, handler(t, config(staged())))
 	head := raw(t, s, "HEAD /api/v3/profiles/rackn-system-upgrade-tracking HTTP/1.1\n"+common+always+"\n")
 	etag := regexp.MustCompile(`Etag: (.*)`).FindStringSubmatch(head)

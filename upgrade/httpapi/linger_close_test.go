@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -15,6 +16,7 @@ import (
 
 // The client receives a refusal even in the middle of an upload, and even if it did not wait for 100 Continue.
 func TestRefusedWhileSending(t *testing.T) {
+	tiertest.Slow(t)
 	full := &upgrade.Refusal{Kind: upgrade.NoSpace, Reason: "StoreFull", Message: "the disk is full"}
 	wrapped := func(h http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

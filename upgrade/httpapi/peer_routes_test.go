@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -145,6 +146,7 @@ func (e *endless) Seek(offset int64, whence int) (int64, error) {
 
 // The server's timeouts do not interrupt an archive download, even over HTTP/2.
 func TestPeerBlobOutlivesLimits(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const size = 32 << 20
 	f, open := fakeWithBlob(nil, 0)
@@ -186,6 +188,7 @@ func TestPeerBlobOutlivesLimits(t *testing.T) {
 // A middleware's read deadline does not interrupt a download. net/http keeps reading to detect a disconnect, and would
 // cancel the request's context at that deadline.
 func TestPeerBlobOutlivesMiddleware(t *testing.T) {
+	tiertest.Slow(t)
 	const size = 32 << 20
 	f, _ := fakeWithBlob(nil, 0)
 	f.blob = func(ctx context.Context) (io.ReadSeekCloser, int64, error) {

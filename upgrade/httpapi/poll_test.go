@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -245,6 +246,7 @@ func TestWaitGoesOnAfterARestart(t *testing.T) {
 
 // The server's timeouts start at the request header, but must not end a long poll.
 func TestWaitOutlastsTheServersTimeouts(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := staged()
 	s := httptest.NewUnstartedServer(handler(t, config(f)))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -149,6 +150,7 @@ func TestLimitOfUploads(t *testing.T) {
 
 // A truncated body is reported, whatever the cause.
 func TestBodyEndsEarly(t *testing.T) {
+	tiertest.Slow(t)
 	cutting := func(reader func(http.ResponseWriter, io.ReadCloser) io.ReadCloser) func(http.Handler) http.Handler {
 		return func(h http.Handler) http.Handler {
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

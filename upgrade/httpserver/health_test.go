@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 )
 
@@ -31,6 +32,7 @@ func awaitAnswer(t *testing.T, host, path, want string) {
 }
 
 func TestHealth(t *testing.T) {
+	tiertest.Slow(t)
 	backend := fleettest.NewMemory(fleettest.MemoryConfig{})
 	backend.SetAway(true) // an outage does not block the start
 	var unhealthy atomic.Bool
@@ -67,6 +69,7 @@ type lagging struct {
 func (l *lagging) Sync(context.Context) error { return *l.err.Load() }
 
 func TestHealthAfterAStart(t *testing.T) {
+	tiertest.Slow(t)
 	noLeader, unsupported, none := errors.New("no leader"), errors.ErrUnsupported, error(nil)
 	for name, end := range map[string]*error{"caught up": &none, "the leader cannot be asked": &unsupported} {
 		t.Run(name, func(t *testing.T) {

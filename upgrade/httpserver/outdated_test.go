@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
@@ -138,6 +139,7 @@ func (r slowRecord) Load(ctx context.Context, key string) ([]byte, tracking.Revi
 
 // The first request has waited in the kernel's queue, so it arrives before the member has heard from its fleet.
 func TestRefuseOutdatedAtTheFirstRequest(t *testing.T) {
+	tiertest.Slow(t)
 	for _, test := range []struct {
 		name     string
 		fleet    func(*testing.T, *fleettest.Memory) upgrade.Fleet

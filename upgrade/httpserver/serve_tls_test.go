@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -38,6 +39,7 @@ func serveFiles(t *testing.T, s *Server, srv *http.Server, files certfile.Files)
 }
 
 func TestServeTLSFollowsItsFiles(t *testing.T) {
+	tiertest.Slow(t)
 	ca := certtest.NewAuthority(t, time.Hour)
 	files := certtest.FilesIn(t.TempDir())
 	ca.Issue(files, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(10 * time.Minute) })

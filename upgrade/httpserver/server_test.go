@@ -248,6 +248,7 @@ func TestCommands(t *testing.T) {
 
 // Invalid settings are reported at startup, with a remedy.
 func TestSettings(t *testing.T) {
+	tiertest.Slow(t)
 	key, err := archive.GenerateKey()
 	if err != nil {
 		t.Fatal(err)

@@ -142,6 +142,7 @@ func TestStopThatWaitsForAHijackedConnection(t *testing.T) {
 
 // A stop that hangs does not keep the next one from being called.
 func TestStopThatHangs(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	next := make(chan struct{})

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A child process does not fail Check. It causes a warning, unless KeepChildren is set.
@@ -52,6 +54,7 @@ func warns(list []error, child *exec.Cmd, text string) bool {
 
 // The test is not parallel, because a warning names only five children.
 func TestWarningKnowsWhichChildrenLoseAPipe(t *testing.T) {
+	tiertest.Slow(t)
 	// Like a server's own standard output, this pipe has a descriptor that an exec leaves open.
 	_, inherited, err := os.Pipe()
 	if err != nil {

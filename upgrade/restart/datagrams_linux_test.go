@@ -8,11 +8,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // The new binary logs only the datagrams that were dropped since the stop began. It logs nothing if the socket was
 // passed without an initial count.
 func TestDropsAreLogged(t *testing.T) {
+	tiertest.Slow(t)
 	old, addr := newSockets(t, Config{}), ownAddr(t)
 	p, err := old.ListenPacket(t.Context(), "udp", addr)
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // The handler writes, and returns when its context ends. Only an event stream may look complete then.
@@ -90,6 +92,7 @@ func TestCancelledDownloadIsAborted(t *testing.T) {
 }
 
 func TestHijackedConnectionBlocksNothing(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	config := Config{LameDuck: -1, DrainBound: time.Second, Quiet: time.Millisecond, KeepChildren: true}
 	s, addr := local(t, config, hijacks)

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // RFC 9113, sections 3.4 and 6. The fields of the request are from RFC 7541, appendix A.
@@ -51,6 +53,7 @@ func lateClient(t *testing.T, quiet time.Duration) (*Sockets, net.Conn) {
 // A distant or stalled client sends frames until it reads GOAWAY. A closed connection would answer them with a reset,
 // which fails the client's requests.
 func TestClientHasTimeToReadGoAway(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const quiet = 500 * time.Millisecond // net/http itself disconnects after a second
 	expired, cancel := context.WithCancel(t.Context())

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // likeH2C imitates golang.org/x/net/http2/h2c, with a byte in place of each frame: "(" opens a stream, and ")" closes
@@ -30,6 +32,7 @@ func likeH2C(reports bool, seen chan<- byte) http.HandlerFunc {
 }
 
 func TestDrainWaitsForH2C(t *testing.T) {
+	tiertest.Slow(t)
 	const preface, upgrade = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "GET / HTTP/1.1\r\nHost: a\r\nUpgrade: h2c\r\n\r\nSM\r\n\r\n"
 	for name, c := range map[string]struct {
 		begins  string

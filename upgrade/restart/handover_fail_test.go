@@ -28,6 +28,7 @@ func invalidBinary(t *testing.T) string {
 
 // Failed hand-overs leave neither descriptors nor goroutines nor zombies.
 func TestHandOverLeavesNothing(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		skip(t, "needs /proc")
@@ -129,6 +130,7 @@ func TestHandOverReadsLate(t *testing.T) {
 
 // With Release, idle connections are closed at once, because a request sent while the successor starts would be lost.
 func TestHandOverClosesIdleConnections(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	c := quick(serverConfig{Silent: true})
 	c.Store = filepath.Join(t.TempDir(), "store")

@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A drained member may wait long for its permission, and a request on an idle connection would not be read.
 func TestIdleConnectionsCloseWhenTheDrainEnds(t *testing.T) {
+	tiertest.Slow(t)
 	for _, ending := range []string{"settled", "CutRequests", "rollback"} {
 		t.Run(ending, func(t *testing.T) {
 			t.Parallel()

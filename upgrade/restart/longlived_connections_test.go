@@ -336,6 +336,7 @@ func TestWarningsForetellTheDrain(t *testing.T) {
 // Each method that drains warns of long requests, except for the library's own long polls. The test is not parallel,
 // because a hand-over also warns of the files that other tests have locked.
 func TestWhichMethodsWarn(t *testing.T) {
+	tiertest.Slow(t)
 	s, addr := local(t, Config{KeepChildren: true}, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Accept") == "poll" {
 			lameduck.Awaited(r.Context())

@@ -10,9 +10,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 func TestSignalsWhileStarting(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		skip(t, "needs Linux")
@@ -44,6 +47,7 @@ func TestSignalsWhileStarting(t *testing.T) {
 
 // A server that is asked to stop exits, even in the middle of an exec.
 func TestShutdownWhileRestarting(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		skip(t, "needs Linux")

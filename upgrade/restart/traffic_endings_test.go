@@ -14,6 +14,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -233,6 +234,7 @@ func TestWebSocketStaysOpenAfterItsHandler(t *testing.T) {
 }
 
 func TestStreamThatADrainEndsIsNoFailure(t *testing.T) {
+	tiertest.Slow(t)
 	sockets := make(chan *Sockets, 1)
 	s, addr := local(t, Config{}, func(w http.ResponseWriter, _ *http.Request) {
 		draining := (<-sockets).Draining()

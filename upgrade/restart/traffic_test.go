@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -39,6 +40,7 @@ func TestMethodsCarryTheMeter(t *testing.T) {
 }
 
 func TestDroppedConnections(t *testing.T) {
+	tiertest.Slow(t)
 	handshake := func(c net.Conn, config *tls.Config) {
 		if secure := tls.Client(c, config); secure.Handshake() == nil {
 			secure.CloseWrite()

@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 func TestFailureSaysHowLongClientsWereAffected(t *testing.T) {
+	tiertest.Slow(t)
 	cases := []struct {
 		name   string
 		on     topology

@@ -221,6 +221,7 @@ func TestDeployOfAFailingRelease(t *testing.T) {
 }
 
 func TestRepeatedDeploy(t *testing.T) {
+	tiertest.Slow(t)
 	for name, on := range map[string]topology{"standalone": standalone, "cluster": clusterOfThree, "fleet": fleetOfThree} {
 		enginetest.InBubble(t, name, func(t *testing.T) {
 			d := newDrill(t, adviceScene{on: on})

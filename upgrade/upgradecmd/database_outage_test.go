@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -121,6 +122,7 @@ func TestCommandsWithoutTheDatabase(t *testing.T) {
 }
 
 func TestWatchWithoutTheDatabase(t *testing.T) {
+	tiertest.Slow(t)
 	for timeout, code := range map[string]int{"3m": CodeTimeout, "2h": CodeUnknown} {
 		inFleetWithDriver(t, timeout, func(d *drill) {
 			d.begin("1.2.0")
@@ -148,6 +150,7 @@ func TestRollbackWithoutAQuorum(t *testing.T) {
 
 // The status offers a plain retry exactly if the release was not blamed for its rollback.
 func TestRetryAfterDatabaseOutage(t *testing.T) {
+	tiertest.Slow(t)
 	cases := []struct {
 		name   string
 		outage bool

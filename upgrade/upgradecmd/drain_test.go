@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -80,6 +81,7 @@ func (l *losesReservation) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestDrainCommand(t *testing.T) {
+	tiertest.Slow(t)
 	enginetest.InBubble(t, "it drains the member, and can be repeated", func(t *testing.T) {
 		d := newDrill(t, adviceScene{})
 

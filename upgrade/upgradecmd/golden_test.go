@@ -3,10 +3,12 @@ package upgradecmd
 import (
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
 func TestGolden(t *testing.T) {
+	tiertest.Slow(t)
 	const file = "./provd-4.12.0.zip"
 	js := []string{"-o", "json"}
 	for _, c := range []struct {

@@ -162,7 +162,7 @@ func TestPasswords(t *testing.T) {
 // a gigabyte and some seconds each.
 func TestEncryptedKey(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() || raceDetector {
+	if testing.Short() || tiertest.Race {
 		t.Skip("takes a gigabyte and some seconds, with -race minutes")
 	}
 	buildDir(t)

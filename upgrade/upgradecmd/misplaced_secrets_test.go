@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -57,6 +58,7 @@ func newKeyText(t *testing.T) string {
 }
 
 func TestNoFlagOrArgumentShowsAKey(t *testing.T) {
+	tiertest.Slow(t)
 	key := newKeyText(t)
 	eachCommand(New(Config{}), nil, func(cmd *cobra.Command, words []string) {
 		wantHidden(t, key, nil, append(words, key)...)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // s390x is the ELF header of a binary that does not run here.
@@ -32,6 +33,7 @@ func buildStub(t *testing.T) string {
 }
 
 func TestPackShortForm(t *testing.T) {
+	tiertest.Slow(t)
 	stub := buildStub(t)
 	t.Chdir(t.TempDir())
 	command(t, CodeOK, "keygen", "--out", "release", "--no-password")

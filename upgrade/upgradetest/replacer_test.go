@@ -104,6 +104,7 @@ func newPlace(t *testing.T, r releases, looks *atomic.Int64, replacer func(path 
 }
 
 func TestExecutable(t *testing.T) {
+	tiertest.Slow(t)
 	r := newReleases(t)
 	TestReplacer(t, func(t *testing.T) Target {
 		return newPlace(t, r, new(atomic.Int64), func(path string) upgrade.Replacer {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
@@ -35,6 +36,7 @@ func peers(self string) http.Handler {
 
 // Only members can reach a member's handler, by the URL of its upgrade API.
 func TestPeers(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, func(c *raftnode.Config) {
 		c.Peers = peers(c.ID)
 		c.URL = func(s raft.Server) string {
@@ -153,6 +155,7 @@ func (r *relay) end() {
 // Members that take everything and answer nothing hold up neither commands nor
 // Close.
 func TestFrozen(t *testing.T) {
+	tiertest.Slow(t)
 	s := prepare(t, nil, "a", "b", "c")
 	relays := map[raft.ServerID]*relay{}
 	for i, m := range s.members {
@@ -239,6 +242,7 @@ func (s *sticky) Apply(l *raft.Log) any {
 // With both kinds of listener from package restart, the socket outlives the node, and the next node serves clients that
 // connect in between.
 func TestSocketsLiveOn(t *testing.T) {
+	tiertest.Slow(t)
 	for name, listen := range map[string]func(*restart.Sockets) (net.Listener, error){
 		"File": func(s *restart.Sockets) (net.Listener, error) {
 			return raftnode.Listen(context.Background(), s.File, "raft", "127.0.0.1:0")

@@ -5,10 +5,13 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A few connections are pooled. One to a member that has restarted is not reused, so no call fails because of it.
 func TestCalls(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, nil, "a", "b")
 	a, b := s.members[0], s.members[1]
 	for round := range 3 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // knock is knockFor with a short wait, for a client that is expected to be let in.
@@ -50,6 +51,7 @@ func wasAdmitted(err error) bool {
 }
 
 func TestCertificates(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, nil, "a", "b", "c")
 	other, err := democerts.New()
 	if err != nil {
@@ -96,6 +98,7 @@ func TestCertificates(t *testing.T) {
 
 // A dial fails if a different member answers at the configured address.
 func TestDialVerifiesMemberID(t *testing.T) {
+	tiertest.Slow(t)
 	s := prepare(t, nil, "a", "b", "c")
 	s.servers[1].Address, s.servers[2].Address = s.servers[2].Address, s.servers[1].Address
 	for _, m := range s.members {
@@ -127,6 +130,7 @@ func TestOwnCertificate(t *testing.T) {
 }
 
 func TestLoadTLS(t *testing.T) {
+	tiertest.Slow(t)
 	s := prepare(t, nil, "a b/c")
 	dir := t.TempDir()
 	if err := s.ca.Write(dir, "a b/c"); err != nil {
@@ -150,6 +154,7 @@ func TestLoadTLS(t *testing.T) {
 // A newcomer joins half-way, catches up from a snapshot, works, and is refused
 // once removed.
 func TestJoin(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, func(c *raftnode.Config) { c.Raft.TrailingLogs = 0 }, "a", "b", "c")
 	if _, err := s.members[0].Apply(testContext(t), []byte("before")); err != nil {
 		t.Fatal(err)
@@ -199,6 +204,7 @@ func TestJoin(t *testing.T) {
 
 // Silent connections do not keep members out, and are closed.
 func TestSilentConnections(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, nil, "a", "b")
 	a := s.members[0]
 	var silent []net.Conn

@@ -11,10 +11,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // Open reports damaged data with instructions, and following them restores the member.
 func TestDamaged(t *testing.T) {
+	tiertest.Slow(t)
 	for name, damage := range map[string]func(data []byte) []byte{
 		"overwritten":            func(data []byte) []byte { return bytes.Repeat([]byte("x"), len(data)) },
 		"cut short":              func(data []byte) []byte { return data[:100] },

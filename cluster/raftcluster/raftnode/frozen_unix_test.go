@@ -21,6 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // helperEnv holds the directory of a member that runs as a process of its own.
@@ -83,6 +84,7 @@ func help(dir string) int {
 // A suspended leader keeps its connections and never answers. It delays the commands of other members by at most an
 // election, and none is applied twice when it resumes.
 func TestFrozenLeader(t *testing.T) {
+	tiertest.Slow(t)
 	s := prepare(t, nil, "a", "b", "frozen")
 	f := s.members[2]
 	dir := t.TempDir()

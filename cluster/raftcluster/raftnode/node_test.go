@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 )
@@ -57,6 +58,7 @@ func TestCluster(t *testing.T) {
 
 // A write that waits for a leader continues as soon as one is elected, without finishing its backoff.
 func TestApplyWakesAtElection(t *testing.T) {
+	tiertest.Slow(t)
 	s := prepare(t, nil, "a", "b", "c")
 	first := s.members[0]
 	first.start()
@@ -79,6 +81,7 @@ func TestApplyWakesAtElection(t *testing.T) {
 
 // Starting a cluster for each clause is slow.
 func TestRecord(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short")
@@ -90,6 +93,7 @@ func TestRecord(t *testing.T) {
 }
 
 func TestApplicationErrors(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, nil, "a", "b", "c")
 	for _, m := range s.members {
 		var refused *raftnode.FSMError
@@ -151,6 +155,7 @@ func TestTransferUnderLoad(t *testing.T) {
 // A leader that is cut off in the middle of its work loses nothing that it has
 // acknowledged, and nothing is done twice.
 func TestLeaderGone(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, nil, "a", "b", "c")
 	other := s.others()[0]
 	var wg sync.WaitGroup
@@ -189,6 +194,7 @@ func TestLeaderGone(t *testing.T) {
 // A member that is closed and opened again, over the same directory and the same
 // listener, has everything, also from a snapshot; so has the whole cluster.
 func TestReopen(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, nil, "a", "b", "c")
 	var done []string
 	apply := func(m *member, command string) {
@@ -229,6 +235,7 @@ func TestReopen(t *testing.T) {
 }
 
 func TestRestartRecord(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short")
@@ -245,6 +252,7 @@ func TestRestartRecord(t *testing.T) {
 
 // A second process that opens the store gets an error that explains the lock.
 func TestLocked(t *testing.T) {
+	tiertest.Slow(t)
 	s := newSite(t, nil, "a")
 	other := s.add("a", nil)
 	c := other.config()

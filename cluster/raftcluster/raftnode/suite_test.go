@@ -15,9 +15,11 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/cluster/clustertest"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 func TestMembership(t *testing.T) {
+	tiertest.Slow(t)
 	c := hookedSite(t) // one for all clauses, to save TLS handshakes
 	clustertest.TestCluster(t, func(*testing.T) clustertest.Cluster { return c })
 }

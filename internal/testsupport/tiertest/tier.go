@@ -60,3 +60,12 @@ func Need(t testing.TB, tier Tier) {
 		t.Skipf("long test: set %s=%s", variable, tier)
 	}
 }
+
+// Slow moves a test to the ci tier only because of its duration. Unlike after Need, it still runs under the race
+// detector, which .ci/run applies to the quick tier.
+func Slow(t testing.TB) {
+	t.Helper()
+	if !Race {
+		Need(t, CI)
+	}
+}

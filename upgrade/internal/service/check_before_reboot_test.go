@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/backend"
 	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
@@ -26,6 +27,7 @@ func machineWith(t *testing.T, c *Config, filesErr error) precheck.Machine {
 
 // The restart method is broken in each case. That neither refuses a drain nor hides a file.
 func TestFilesBeforeReboot(t *testing.T) {
+	tiertest.Slow(t)
 	for name, tc := range map[string]struct {
 		filesErr   error
 		tlsErr     error
@@ -59,6 +61,7 @@ func TestFilesBeforeReboot(t *testing.T) {
 }
 
 func TestStoresInMemory(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	machine := machineWith(t, memberWithKeys(t), backend.ErrVolatile)
 
@@ -80,6 +83,7 @@ type advisedError struct{ error }
 func (advisedError) Fix() (text, command string) { return "Install the other key.", "" }
 
 func TestAdviceForUnusableFile(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	machine := machineWith(t, memberWithKeys(t), advisedError{errors.New("the key does not match")})
 

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/certfile"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
@@ -78,6 +79,7 @@ func filesWith(t *testing.T, fault error) *certfile.Group {
 }
 
 func TestCertificateFilesAndRollbacks(t *testing.T) {
+	tiertest.Slow(t)
 	rejected := fmt.Errorf("%w: expired", certfile.ErrRejected)
 	unreadable := errors.New("the key does not match")
 

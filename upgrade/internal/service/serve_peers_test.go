@@ -26,6 +26,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/certtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
@@ -259,6 +260,7 @@ func TestPeerClientKeepsNoConnection(t *testing.T) {
 
 // A drained member answers probes until its stop or restart begins, and again if the restart is called off.
 func TestPeerPortAnswersWhileDrained(t *testing.T) {
+	tiertest.Slow(t)
 	for _, step := range []string{"stop", "restart", "restart after the application's own drain"} {
 		c := config(t)
 		s, m := servePeers(t, c, certified(t))
@@ -318,6 +320,7 @@ func TestServePeersWarnsOfOwnCertificate(t *testing.T) {
 }
 
 func TestRestartRereadsThePeersTLSFiles(t *testing.T) {
+	tiertest.Slow(t)
 	ca, err := democerts.New()
 	if err != nil {
 		t.Fatal(err)
@@ -345,6 +348,7 @@ func TestRestartRereadsThePeersTLSFiles(t *testing.T) {
 }
 
 func TestServePeersFollowsItsFiles(t *testing.T) {
+	tiertest.Slow(t)
 	ca := certtest.NewAuthority(t, time.Hour)
 	files := certtest.FilesIn(t.TempDir())
 	forAnyLoopback := func(c *x509.Certificate) { c.DNSNames = []string{"localhost"} }

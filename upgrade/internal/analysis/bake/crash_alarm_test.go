@@ -180,6 +180,7 @@ func TestNextRunForgetsUnknownExits(t *testing.T) {
 }
 
 func TestCommitWithAMemberDown(t *testing.T) {
+	tiertest.Slow(t)
 	withM3Down := func(t *testing.T, app enginetest.App) *enginetest.Replicated {
 		c := newObserved(t, app, three)
 		c.SetDowntime(time.Minute)

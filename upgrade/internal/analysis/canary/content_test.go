@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -48,6 +49,7 @@ func changedBooks(t *testing.T, status int, body string) *clientPool {
 }
 
 func TestChangedRouteHoldsTheRunUntilResume(t *testing.T) {
+	tiertest.Slow(t)
 	tests := []struct {
 		newStatus int
 		wantText  string
@@ -97,6 +99,7 @@ func TestChangedRouteHoldsTheRunUntilResume(t *testing.T) {
 
 // Version 1.1.0 raises the alarm, and 1.2.0 follows it.
 func TestReleaseAfterLostContent(t *testing.T) {
+	tiertest.Slow(t)
 	const usual, changed = `{"id":1}`, `{"error":"no table"}`
 	tests := map[string]struct {
 		nextBody  string // of 1.2.0
@@ -137,6 +140,7 @@ func TestReleaseAfterLostContent(t *testing.T) {
 }
 
 func TestResponseContentCanBeSkipped(t *testing.T) {
+	tiertest.Slow(t)
 	skip := []string{api.CheckResponseContent}
 	tests := map[string]struct{ runSkips, releaseSkips []string }{
 		"once":           {runSkips: skip},

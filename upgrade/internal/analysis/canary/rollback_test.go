@@ -78,6 +78,7 @@ func TestNoWayBackWinsOverTotalFailure(t *testing.T) {
 
 // In each case the new binary fails every request for a while, and has to stay.
 func TestFailuresThatCauseNoRollback(t *testing.T) {
+	tiertest.Slow(t)
 	firstMinute := func(p *process) bool { return p.isNew() && p.age() < time.Minute }
 	var drainHasBegun atomic.Bool
 

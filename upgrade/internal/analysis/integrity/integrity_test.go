@@ -253,6 +253,7 @@ func TestGoodReleaseIsNotBlamed(t *testing.T) {
 }
 
 func TestOldMembersDisagree(t *testing.T) {
+	tiertest.Slow(t)
 	// The state of m3 is wrong from the first entry on. All other entries go to apply.
 	withWrongM3 := func(apply applyFunc) App {
 		return App{Scheme: oneScheme, Apply: func(r *Replica, index uint64) (uint64, error) {

@@ -107,6 +107,7 @@ func indexOfLine(run runstate.Run, kind string) int {
 }
 
 func TestGoodReleaseTakesOneSnapshot(t *testing.T) {
+	tiertest.Slow(t)
 	tests := map[string]struct {
 		skipped            []string
 		wantUnderOldLeader bool
@@ -158,6 +159,7 @@ func TestGoodReleaseTakesOneSnapshot(t *testing.T) {
 }
 
 func TestCrashInTheSnapshotRollsBack(t *testing.T) {
+	tiertest.Slow(t)
 	five := []string{"m1", "m2", "m3", "m4", "m5"}
 	skippedChecks := map[string][]string{
 		"":                           nil,
@@ -260,6 +262,7 @@ func TestOutcomesOfTheSnapshotTrial(t *testing.T) {
 
 // The release drops entries without an error, and is stopped only as the leader.
 func TestRollbackHealsAcceptedMembers(t *testing.T) {
+	tiertest.Slow(t)
 	app := App{Apply: miscounts, Request: failsAsLeader, Persist: persists}
 
 	play(t, "", app, three, func(t *testing.T, c *Replicated) {
@@ -346,6 +349,7 @@ func TestSnapshotBeforeTheEngineIsReported(t *testing.T) {
 }
 
 func TestOldVoterSkipsNewEntries(t *testing.T) {
+	tiertest.Slow(t)
 	const warning = "m1 computes another state from the log with 1.0.0"
 	skipping := func(app App) App { return droppingNewEntries(app, nil) }
 
@@ -378,6 +382,7 @@ func TestOldVoterSkipsNewEntries(t *testing.T) {
 }
 
 func TestOldVoterCrashesOnNewEntries(t *testing.T) {
+	tiertest.Slow(t)
 	app := App{Persist: persists, Request: servesAsLeader}
 	app.Fatal = newEntries(&app)
 	play(t, "it starts its prepared binary", app, three, func(t *testing.T, c *Replicated) {

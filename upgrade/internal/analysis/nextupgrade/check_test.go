@@ -303,6 +303,7 @@ func wantAdviceToSkip(t *testing.T, status upgrade.Status, run api.StatusRun) {
 }
 
 func TestDeadEndIsRolledBack(t *testing.T) {
+	tiertest.Slow(t)
 	eachDeadEnd(t, func(t *testing.T, s *scene, tc deadEnd) {
 		// The new binary rolls back at once, and names the cause and the check.
 		s.restart()

@@ -92,6 +92,7 @@ func TestNoStepReliesOnAStalledMember(t *testing.T) {
 }
 
 func TestStalledMemberRestarts(t *testing.T) {
+	tiertest.Slow(t)
 	hangingStop := App{Edit: func(config *upgrade.Config) {
 		config.Stop = func(ctx context.Context) error {
 			if err := config.Cluster.Sync(ctx); err != nil {
@@ -146,6 +147,7 @@ func TestStalledMemberRestarts(t *testing.T) {
 
 // The store of a stalled member reports no change, and yet the next run needs its report.
 func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
+	tiertest.Slow(t)
 	play(t, "a start after staging", App{}, func(t *testing.T, c *Replicated) {
 		Stage(t, c.At("m1"), "1.1.0")
 		c.After(time.Second)

@@ -232,6 +232,7 @@ func asNewLeader(fault func(*Replica)) func(*Replica) {
 }
 
 func TestBadLeaderIsRolledBack(t *testing.T) {
+	tiertest.Slow(t)
 	const (
 		noSuccess = "has not served any request successfully"
 		hangs     = "has not applied the log"

@@ -100,6 +100,7 @@ func wantHeld(c *Replicated, leaders string) {
 }
 
 func TestWarmUpIsNoFailure(t *testing.T) {
+	tiertest.Slow(t)
 	tests := map[string]*forwarding{
 		"declared both ways":  {own: 100 * time.Second, forwarded: 100 * time.Second, ready: true, stillStarting: true},
 		"by Ready":            {own: 40 * time.Second, forwarded: 40 * time.Second, ready: true},
@@ -150,6 +151,7 @@ func TestWarmUpIsLimited(t *testing.T) {
 }
 
 func TestLeadershipReturnsAfterATotalFailure(t *testing.T) {
+	tiertest.Slow(t)
 	tests := map[string]*forwarding{
 		"of the followers":               {forwarded: forever},
 		"that follows the warm-up":       {own: 30 * time.Second, forwarded: forever, ready: true},
@@ -209,6 +211,7 @@ func TestLeadershipReturnsOnlyToAFitVoter(t *testing.T) {
 }
 
 func TestFailingLeaderStepsDownAfterCancel(t *testing.T) {
+	tiertest.Slow(t)
 	followersFail := &forwarding{forwarded: forever}
 	hangsLater := func(r *Replica) { r.Stalled = r.New && r.Leads && time.Since(r.Born) > 28*time.Second }
 
@@ -262,6 +265,7 @@ func preferM1(c *Replicated, before func(c *Replicated, leader string)) {
 }
 
 func TestLeadershipKeepsComingBack(t *testing.T) {
+	tiertest.Slow(t)
 	play(t, "and nothing has failed", App{Request: succeeds}, func(t *testing.T, c *Replicated) {
 		preferM1(c, nil)
 

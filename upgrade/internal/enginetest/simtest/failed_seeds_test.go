@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -147,6 +148,7 @@ var failedSeeds = []failedSeed{
 }
 
 func TestFailedSeeds(t *testing.T) {
+	tiertest.Slow(t)
 	for _, failed := range failedSeeds {
 		t.Run(failed.cause, func(t *testing.T) {
 			t.Parallel()
@@ -156,7 +158,7 @@ func TestFailedSeeds(t *testing.T) {
 				t.Errorf("the scenario ends with %v; want no violation, and %q\n%s", out.err, failed.shows, out.log)
 			}
 
-			if raceEnabled || testing.Short() {
+			if tiertest.Race || testing.Short() {
 				return
 			}
 			for _, seed := range failed.seeds {

@@ -33,7 +33,7 @@ func TestFleetSimulation(t *testing.T) {
 	case *fleetSeeds != "":
 		first, least = seedRange(t, *fleetSeeds)
 		most = 0
-	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.Proof):
+	case testing.Short(), tiertest.Race, !tiertest.Runs(t, tiertest.Proof):
 		least, most = first+1, 0
 	}
 	seen := map[string]int{}
@@ -68,7 +68,7 @@ func seedRange(t *testing.T, text string) (first, last uint64) {
 // The simulation must detect misconfigured applications within a few seeds, and name the violated invariant.
 func TestBrokenFleetsAreFound(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	if testing.Short() || raceEnabled {
+	if testing.Short() || tiertest.Race {
 		t.Skip("takes several simulations")
 	}
 	for _, tc := range []struct {

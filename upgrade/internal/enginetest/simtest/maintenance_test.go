@@ -61,7 +61,7 @@ func TestMaintenanceSimulation(t *testing.T) {
 	switch {
 	case *maintenanceSeeds != "":
 		first, least = seedRange(t, *maintenanceSeeds)
-	case testing.Short(), raceEnabled:
+	case testing.Short(), tiertest.Race:
 	case tiertest.Runs(t, tiertest.Proof):
 		most = 400
 		for from, i := tiertest.Seed(t), uint64(0); i < 24; i++ {

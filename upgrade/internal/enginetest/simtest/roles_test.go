@@ -14,9 +14,10 @@ var roleSeeds = flag.String("simtest.roles", "", "simulate the defects of these 
 
 // Without other faults, each defect is handled within its promised time.
 func TestRoleSimulationCalm(t *testing.T) {
+	tiertest.Slow(t)
 	for _, d := range defects {
 		t.Run(d.name, func(t *testing.T) {
-			if d != crashingLeader && d != hangingFollower || testing.Short() || raceEnabled {
+			if d != crashingLeader && d != hangingFollower || testing.Short() || tiertest.Race {
 				tiertest.Need(t, tiertest.CI)
 			}
 			out := simulateRoles(t, Sim{Seed: 1, Members: 3, Calm: true}, d, "")

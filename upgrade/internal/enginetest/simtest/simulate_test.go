@@ -33,7 +33,7 @@ func TestSimulation(t *testing.T) {
 	}
 	least, most := uint64(8), uint64(8)
 	switch {
-	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.CI):
+	case testing.Short(), tiertest.Race, !tiertest.Runs(t, tiertest.CI):
 		least, most = 1, 1
 	case tiertest.Runs(t, tiertest.Proof):
 		most = 400

@@ -53,11 +53,12 @@ var waveCases = []waveCase{
 // The test runs each case once, or the requested seeds. The proof tier runs each twice, with new seeds, and is the only
 // one to simulate fleets, whose events do not repeat for a seed. waves_check_test.go has the invariants.
 func TestWaveSimulation(t *testing.T) {
+	tiertest.Slow(t)
 	first, last, fleets := uint64(0), uint64(len(waveCases)-1), true
 	switch {
 	case *waveSeeds != "":
 		first, last = seedRange(t, *waveSeeds)
-	case testing.Short(), raceEnabled, !tiertest.Runs(t, tiertest.CI):
+	case testing.Short(), tiertest.Race, !tiertest.Runs(t, tiertest.CI):
 		last, fleets = 1, false
 	case tiertest.Runs(t, tiertest.Proof):
 		first = tiertest.Seed(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/testsupport/crashtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 func in(dir, version string) *Set {
@@ -110,6 +111,7 @@ func TestTakeBackSurvivesPowerCuts(t *testing.T) {
 // The process that restores a copy is killed at each rename and removal. It restarts with its own data, and the copy is
 // intact.
 func TestRestoreSurvivesKills(t *testing.T) {
+	tiertest.Slow(t)
 	const variable = "LEADERLAST_RESTORE"
 	if dir := os.Getenv(variable); dir != "" {
 		runtime.LockOSThread() // strace counts for each thread

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/startup"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // A failed probe is killed with all its children, and its last output is in the error.
 func TestAskFaultyBinary(t *testing.T) {
+	tiertest.Slow(t)
 	for name, c := range map[string]struct{ script, want string }{
 		"ends":   {"echo one; echo two >&2; exit 3", `exit status 3; last words "one\ntwo"`},
 		"silent": {"exit 3", "exit status 3"},
@@ -39,6 +41,7 @@ func TestAskFaultyBinary(t *testing.T) {
 
 // A binary that has answered and exited is good, even if a child of it keeps the output open.
 func TestAskLeavesAChild(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "program")
 	script := `#!/bin/sh

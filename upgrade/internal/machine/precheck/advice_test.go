@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/peerapi"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -42,6 +43,7 @@ func TestAdviceForMismatchedBinary(t *testing.T) {
 
 // Child processes are listed if they prevent the restart. A missing binary is left to another check.
 func TestAdviceForARestart(t *testing.T) {
+	tiertest.Slow(t)
 	p := healthyMachine(t)
 	var why error = fixableError{errors.New("its directory is gone"), "Make it again.", "mkdir -p /srv"}
 	p.Method = restart.Method{Name: "exec", Restart: p.Method.Restart, Check: func(_ context.Context, path string) error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/capabilities"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
@@ -161,6 +162,7 @@ func TestPrereqsWithoutBinary(t *testing.T) {
 }
 
 func TestPrereqSkip(t *testing.T) {
+	tiertest.Slow(t)
 	p := healthyMachine(t)
 	p.Method.Check = func(context.Context, string) error { return errors.New("2 children live") }
 	p.Skip = []string{"restart-method", "container"}

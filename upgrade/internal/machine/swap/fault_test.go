@@ -272,6 +272,7 @@ func faulty(t *testing.T, name string, run func(testing.TB, *Executable) error, 
 
 // TestExecutableCrashes cuts the power at every point of every scenario, and recovers from each possible disk state.
 func TestExecutableCrashes(t *testing.T) {
+	tiertest.Slow(t)
 	for _, sc := range scenarios {
 		t.Run(sc.name, func(t *testing.T) {
 			in := running(t)

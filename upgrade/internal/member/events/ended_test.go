@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
@@ -81,6 +82,7 @@ func TestEndedIsDeliveredOnce(t *testing.T) {
 
 // While the hook fails, the current coordinator retries with backoff.
 func TestEndedIsRetried(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		e := endedRecorder{refuse: 1 << 30}
 		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -68,6 +69,7 @@ func (r *receiver) want(t *testing.T, after time.Duration, want ...string) strin
 }
 
 func TestNoMessageIsLost(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := receiver{err: errors.New("away")}
 		f := NewClusterWith(t, r.hooks, "m1", "m2", "m3")
@@ -140,6 +142,7 @@ func TestDeliveredResultLeavesOutbox(t *testing.T) {
 }
 
 func TestNotifiesOfManualIntervention(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var r receiver
 		f := NewClusterWith(t, r.hooks, "m1", "m2", "m3")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -49,6 +50,7 @@ func TestUnreadyIsNotUpgraded(t *testing.T) {
 // If the server was already not ready, the new binary is neither rolled back nor marked as failed. If the new binary
 // breaks readiness, it is rolled back even in such a run.
 func TestUnreadyBeforeAndAfter(t *testing.T) {
+	tiertest.Slow(t)
 	for name, c := range map[string]struct {
 		before bool // it was ready
 		want   string
@@ -131,6 +133,7 @@ func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 
 // A member that is no longer ready when its turn comes waits, unchanged, until it is.
 func TestTurnWaitsUntilReady(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		var unready atomic.Bool

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
@@ -76,6 +77,7 @@ func TestRefuseIfCutOff(t *testing.T) {
 }
 
 func TestRenewalEndsTheWarning(t *testing.T) {
+	tiertest.Slow(t)
 	now := time.Now()
 	overdue, _ := certified(t, now.Add(-time.Hour), now.Add(time.Minute))
 	renewed, _ := certified(t, now.Add(-time.Hour), now.Add(time.Hour))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
@@ -46,6 +47,7 @@ func TestRestoredFeedOvertakesANewOne(t *testing.T) {
 }
 
 func TestFullFeedKeepsWhatServersNeed(t *testing.T) {
+	tiertest.Slow(t)
 	f := begin(t)
 	for n := 600; n > 0; n-- {
 		r := feed.Release{Version: fmt.Sprintf("1.%d.%d", n/100, n%100), Counter: uint64(n), Channels: []string{feed.Stable}, Required: n == 3,

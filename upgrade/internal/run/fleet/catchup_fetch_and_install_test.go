@@ -224,6 +224,7 @@ func count(store archive.Store) (n int) {
 }
 
 func TestArchives(t *testing.T) {
+	tiertest.Slow(t)
 	scene(t, "are removed when nobody can need them", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b")
 		holds := func(when string, want int) {

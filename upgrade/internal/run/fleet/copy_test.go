@@ -25,6 +25,7 @@ func (f namedFleet) Name() string { return f.name }
 
 // The disk has a binary that was copied in, and a revision that this fleet has never had.
 func TestCopiedDiskIsANewMachine(t *testing.T) {
+	tiertest.Slow(t)
 	for name, c := range map[string]struct {
 		origin func(*journal.Fleet)
 		copied bool

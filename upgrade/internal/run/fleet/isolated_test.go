@@ -31,6 +31,7 @@ func (f readOnly) Record() tracking.Store {
 }
 
 func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
+	tiertest.Slow(t)
 	// canary returns once b runs 1.1.0, whose start is changed by edit. ConfirmTimeout is a minute.
 	canary := func(t *testing.T, edit func(*upgrade.Config)) *Servers {
 		f := NewSignedServers(t, func(_ string, c *upgrade.Config) {

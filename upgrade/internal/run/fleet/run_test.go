@@ -293,6 +293,7 @@ func TestOperatorNeedsNoPeers(t *testing.T) {
 }
 
 func TestLostCommits(t *testing.T) {
+	tiertest.Slow(t)
 	halted := func(r runstate.Run) bool { return r.Fleet.Halted != "" }
 	scene(t, "nothing is granted until an operator resumes", func(t *testing.T) {
 		f := NewServers(t, func(_ string, c *upgrade.Config) { c.MemberTimeout = 3 * time.Minute }, "a", "b", "c")

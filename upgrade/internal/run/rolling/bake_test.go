@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
 func TestRestartInABakeTime(t *testing.T) {
+	tiertest.Slow(t)
 	// baking returns a server in its bake time, which is not ready while unready is set.
 	baking := func(t *testing.T) (f *Cluster, unready *atomic.Bool) {
 		unready = new(atomic.Bool)

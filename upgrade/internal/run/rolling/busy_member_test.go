@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -25,6 +26,7 @@ func withBusy(t *testing.T, busy ...string) (*Cluster, func() runstate.Run) {
 }
 
 func TestBusyMemberLetsOthersGoFirst(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "an idle member is drained, and the busy ones after their BusyTimeout", func(t *testing.T) {
 		f, _ := withBusy(t, "m1", "m2")
 		began := time.Now()

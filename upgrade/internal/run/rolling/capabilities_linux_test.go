@@ -8,6 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -46,6 +47,7 @@ func (f packages) wantSetcap(advice, caps, member string) {
 }
 
 func TestLostCapabilities(t *testing.T) {
+	tiertest.Slow(t)
 	user := startup.Privileges{UID: 1000}
 	const lost = "no longer grants cap_net_bind_service"
 

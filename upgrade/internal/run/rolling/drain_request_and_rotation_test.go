@@ -12,6 +12,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -87,6 +88,7 @@ func situationAt(t *testing.T, p *Proc) situation.Situation {
 }
 
 func TestDrain(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "all machines at once go one at a time, and change nothing else", func(t *testing.T) {
 		f, run := three(t, nil)
 		f.MustUpgrade("1.1.0")
@@ -217,6 +219,7 @@ func TestDrain(t *testing.T) {
 }
 
 func TestDrainWaitsForOthers(t *testing.T) {
+	tiertest.Slow(t)
 	// Each harm begins once m2 is drained and before its caller asks again, or else before the first request.
 	harms := map[string]func(f *Cluster){
 		"has crashed": func(f *Cluster) {
@@ -337,6 +340,7 @@ func TestDrainWithoutCaller(t *testing.T) {
 }
 
 func TestReservation(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "time raises the severity, and notifies once, but does not end it", func(t *testing.T) {
 		var notices atomic.Int32
 		f, run := three(t, func(c *Config) {
@@ -430,6 +434,7 @@ func TestReservation(t *testing.T) {
 }
 
 func TestDrainAndRollback(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "a blocked rollback names the holder, and goes before the next drain", func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		mustDrain(t, f.At("m2"))
@@ -510,6 +515,7 @@ func TestDrainAndRollback(t *testing.T) {
 }
 
 func TestDrainInFleet(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "all machines at once go one at a time", func(t *testing.T) {
 		f := NewServers(t, nil, "m1", "m2", "m3")
 

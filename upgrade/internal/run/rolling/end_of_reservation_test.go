@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -24,6 +25,7 @@ func wantStillDrained(t *testing.T, f *Cluster) {
 }
 
 func TestCrashWhileDrained(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "crashes leave the member drained, until it is asked to stop", func(t *testing.T) {
 		f, run := three(t, nil)
 		mustDrain(t, f.At("m2"))
@@ -106,6 +108,7 @@ func leftOut(t *testing.T) *Cluster {
 }
 
 func TestRollbackOnReturn(t *testing.T) {
+	tiertest.Slow(t)
 	const allOld = "m1 1.0.0, m2 1.0.0, m3 1.0.0, m4 1.0.0, m5 1.0.0"
 
 	for name, beforeReboot := range map[string]func(*Cluster){

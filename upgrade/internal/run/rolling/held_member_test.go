@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -73,6 +74,7 @@ func whileHeld(t *testing.T, name string, test func(*testing.T, *patchable)) {
 }
 
 func TestBrokenPatch(t *testing.T) {
+	tiertest.Slow(t)
 	whileHeld(t, "it takes one machine, until resume accepts that", func(t *testing.T, f *patchable) {
 		wantRefusal(t, askToDrain(f.At("m3"), api.DrainOptions{}, 10*time.Second), reasons.DrainPending, "m2", "only fails")
 		_, err := f.At("m1").Restart(f.Ctx, api.RestartOptions{Members: []string{"m3"}})

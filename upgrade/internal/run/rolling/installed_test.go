@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/features"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -116,6 +117,7 @@ func migrates(version string) func(*Config) {
 }
 
 func TestInstalled(t *testing.T) {
+	tiertest.Slow(t)
 	withPackages(t, "the leader goes last, and nobody goes twice", migrates("1.1.0"), func(t *testing.T, f packages) {
 		f.install("1.1.0", "m3")
 		f.wantStatus(situation.StateOK, "check restart --installed")
@@ -210,6 +212,7 @@ func TestVersionsOfPackages(t *testing.T) {
 }
 
 func TestBadPackage(t *testing.T) {
+	tiertest.Slow(t)
 	good := Script("1.1.0")
 	for name, c := range map[string]struct{ file, reason, text string }{
 		"another product":     {strings.Replace(good, "kvd", "other", 1), reasons.PrerequisiteFailed, `as "other"`},

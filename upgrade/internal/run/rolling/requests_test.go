@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -51,6 +52,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestBesideRuns(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "a staged upgrade waits, and survives the cancellation", func(t *testing.T) {
 		f, run := three(t, nil)
 		Stage(t, f.At("m1"), "1.1.0")
@@ -149,6 +151,7 @@ func TestSeries(t *testing.T) {
 }
 
 func TestFleet(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "the target stays, and a late member catches up afterwards", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		target := f.Upgrade("a", "1.1.0").Fleet.Target.Digest

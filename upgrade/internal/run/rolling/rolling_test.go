@@ -20,6 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -100,6 +101,7 @@ func three(t *testing.T, edit func(*Config)) (*Cluster, func() runstate.Run) {
 }
 
 func TestRestart(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "the leader goes last, and each member calls its hooks in order", func(t *testing.T) {
 		var mu sync.Mutex
 		var calls []string

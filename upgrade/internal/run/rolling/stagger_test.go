@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
@@ -27,6 +28,7 @@ func beginStaggered(f *Cluster) {
 }
 
 func TestStagger(t *testing.T) {
+	tiertest.Slow(t)
 	for name, halfway := range map[string]func(*Cluster){
 		"it leaves time between members, beyond MemberTimeout":  func(*Cluster) {},
 		"a new leader continues the wait":                       func(f *Cluster) { f.Sim.Lead("m2") },

@@ -82,6 +82,7 @@ func wantRollbackRefused(t *testing.T, cluster *Cluster, opt api.RollbackOptions
 
 // Each member restores its own copy of the data, which the status and the run's result report.
 func TestRollbackRestoresData(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		cluster, kept := clusterWithData(t, nil, "m1", "m2", "m3")
 		cluster.Install("1.1.0")

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	. "github.com/leaderlast/leaderlast/upgrade"
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -15,6 +16,7 @@ import (
 
 // A good release passes a trial that is longer than the usual limit of a turn.
 func TestLongMinHealthyFitsIntoATurn(t *testing.T) {
+	tiertest.Slow(t)
 	InBubble(t, "without a MemberTimeout", func(t *testing.T) {
 		cluster := NewClusterWith(t, func(c *Config) {
 			c.MinHealthy = 61 * time.Minute

@@ -179,6 +179,7 @@ func (u *unreadyTrial) want(want trialState) {
 
 // However its run ends, a binary on trial stays only if it becomes healthy.
 func TestTrialOutlivesItsRun(t *testing.T) {
+	tiertest.Slow(t)
 	for name, endRun := range map[string]func(*unreadyTrial){
 		"cancelled": (*unreadyTrial).cancel,
 		"removed":   func(trial *unreadyTrial) { trial.Sim.Remove("m2") },
@@ -292,6 +293,7 @@ func setRun(machine *Machine, run runstate.Run) {
 
 // The next run waits for the end of the trial and reports that, whichever member has started it.
 func TestNoTurnDuringATrial(t *testing.T) {
+	tiertest.Slow(t)
 	tests := []struct {
 		startAt   string
 		getsReady bool   // the binary on trial becomes ready while the next run waits
@@ -357,6 +359,7 @@ func TestWaitForATrialEnds(t *testing.T) {
 
 // A rollback does not wait for a trial, and does not accept the binary on trial.
 func TestRollbackEndsATrial(t *testing.T) {
+	tiertest.Slow(t)
 	tests := []struct {
 		name    string
 		askAt   string

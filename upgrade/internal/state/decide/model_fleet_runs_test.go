@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 // Every invariant of model_fleet_test.go holds in each of these configurations.
 func TestFleetModel(t *testing.T) {
+	tiertest.Slow(t)
 	for _, c := range []fleetConfig{
 		// No fault, or a few of them.
 		{size: small, members: 3, min: 2},

@@ -1,6 +1,10 @@
 package decide
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
+)
 
 // The searches of a rolling restart of all members, after a finished upgrade.
 func TestModelRestart(t *testing.T) {
@@ -43,6 +47,7 @@ func promptSearch(t *testing.T, c modelConfig, milestones ...milestone) {
 // The searches of drains, also beside rollbacks. With five voters, a single caller and members that need no turn keep
 // the number of states down.
 func TestModelDrain(t *testing.T) {
+	tiertest.Slow(t)
 	search := func(c modelConfig, milestones ...milestone) { promptSearch(t, c, milestones...) }
 
 	// Drains alone.

@@ -21,6 +21,7 @@ const (
 
 // Every invariant and liveness property of model_test.go holds for a good release, in each of these configurations.
 func TestModel(t *testing.T) {
+	tiertest.Slow(t)
 	for _, c := range []modelConfig{
 		// A standalone server.
 		{size: small, members: 1},
@@ -192,7 +193,7 @@ func searched(t *testing.T, size int) bool {
 	switch {
 	case size == small:
 		return true
-	case modelRace:
+	case tiertest.Race:
 		return false
 	case *modelFlag == "large":
 		return true

@@ -98,6 +98,7 @@ func BenchmarkTenThousandMembersFetchByWave(b *testing.B) {
 
 // Four downloads together take 4.5 minutes, so members are queued for longer than a quarter of MemberTimeout.
 func TestSlowDownloadsSkipNoMember(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const members = 30
 	c := newCrowd(t, crowdConfig{members: members, rollout: byWave, slower: 150})
@@ -112,6 +113,7 @@ func TestSlowDownloadsSkipNoMember(t *testing.T) {
 
 // More downloads hang than are admitted at a time, and the first of them is that of the canary.
 func TestHangingDownloadsAreSkipped(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const members, hanging = 40, minFetchWindow + 2
 	c := newCrowd(t, crowdConfig{members: members, rollout: byWave})
@@ -130,6 +132,7 @@ func TestHangingDownloadsAreSkipped(t *testing.T) {
 
 // One late download must not let a later zone begin, although its members have run their checks.
 func TestFetchByWaveFinishesEachZone(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const members = 60
 	c := newCrowd(t, crowdConfig{

@@ -7,9 +7,11 @@ import (
 	"testing/iotest"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
 func TestKeysAreFoundOnceAtEveryOffset(t *testing.T) {
+	tiertest.Slow(t)
 	secret, err := archive.GenerateKey()
 	if err != nil {
 		t.Fatal(err)

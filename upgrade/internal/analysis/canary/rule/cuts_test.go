@@ -141,6 +141,7 @@ func documentsCutAt(tail string, offset int) []document {
 
 // The size limits fall on every byte of a random value, as plain JSON and in gzip.
 func TestIdenticalResponsesAtTheSizeLimits(t *testing.T) {
+	tiertest.Slow(t)
 	random := rand.New(rand.NewPCG(tiertest.Seed(t), 0))
 
 	wantNoLoss := func(tail string, offset int) {

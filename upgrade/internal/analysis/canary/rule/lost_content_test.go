@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/internal/limits"
+	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
@@ -114,6 +115,7 @@ func wantNoKeyName(t *testing.T, stored []byte, found Finding) {
 }
 
 func TestHabits(t *testing.T) {
+	tiertest.Slow(t)
 	usual := asJSON(book)
 
 	// A lost habit raises the alarm after 30 s.

@@ -56,6 +56,7 @@ func (s *scene) run() runstate.Run {
 
 // The hourly poll is not due in these tests, so only the poll before the turn can find a withdrawal.
 func TestObjectionEndsARunThatHasChangedNothing(t *testing.T) {
+	tiertest.Slow(t)
 	for name, object := range objections() {
 		t.Run(name, func(t *testing.T) {
 			playBusy(t, []string{"m1"}, "m1", nil, func(s *scene, free func()) {

@@ -1,5 +1,0 @@
-//go:build !race
-
-package upgradecmd
-
-const raceDetector = false
