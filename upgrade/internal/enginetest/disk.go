@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 
@@ -24,6 +25,9 @@ type Disk struct {
 
 // NewDisk installs version 1.0.0 in dir, which it creates if needed.
 func NewDisk(dir string) (Disk, error) {
+	// Simulated members allocate much and keep little. By default, the collector would take a third of their time.
+	debug.SetGCPercent(400)
+
 	d := Disk{Path: filepath.Join(dir, "kvd"), Blobs: &archivetest.Memory{}}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return d, err
