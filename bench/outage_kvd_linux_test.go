@@ -28,6 +28,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/upgrade"
+	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
@@ -255,7 +256,8 @@ func (v *kvd) upgrade(ctx context.Context, path string) (*upgrade.Status, error)
 	if _, err := v.api.Stage(ctx, f, info.Size(), httpapi.UploadOptions{}); err != nil {
 		return nil, err
 	}
-	run, err := v.api.Run(ctx, upgrade.StartOptions{})
+	// Every second upgrade goes back to the older version.
+	run, err := v.api.Run(ctx, upgrade.StartOptions{Skip: []string{api.CheckOlder}})
 	if err != nil {
 		return nil, err
 	}
