@@ -2,6 +2,7 @@ package downtime
 
 import (
 	"bufio"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -68,8 +69,7 @@ func TestReleaseThatIsReadyAgainIsKept(t *testing.T) {
 
 	wantNoFailure := s.KeepRequesting("/page")
 	warm()
-	for lines.Scan() {
-	}
+	_, _ = io.Copy(io.Discard, feed.Body) // only the end of the stream matters
 	ends(0)
 	s.Serves(release)
 	wantNoFailure()
