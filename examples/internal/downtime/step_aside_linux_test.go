@@ -60,10 +60,10 @@ func TestReleaseThatIsReadyAgainIsKept(t *testing.T) {
 	feed, err := http.Get(s.URL("/feed"))
 	s.Must(err)
 	defer feed.Body.Close()
-	lines := bufio.NewScanner(feed.Body)
+	lines := bufio.NewReader(feed.Body)
 	for range 5 {
-		if !lines.Scan() {
-			t.Fatal("the stream of the old process has ended at once")
+		if _, err := lines.ReadString('\n'); err != nil {
+			t.Fatal("the stream of the old process has ended at once:", err)
 		}
 	}
 
