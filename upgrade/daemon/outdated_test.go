@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -40,6 +41,18 @@ func migrate(t *testing.T, backend *fleettest.Memory) {
 // An old image that omits CatchUp, or sets Fleet after it, accepts no client while it is outdated.
 func TestOutdatedStartWithoutCatchUp(t *testing.T) {
 	tiertest.Slow(t)
+
+	// Clients wait only in the first minute of a process, which earlier tests may have used up.
+	const ownProcess = "LEADERLAST_TEST_OWN_PROCESS"
+	if os.Getenv(ownProcess) == "" {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), ownProcess+"=1")
+		if output, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v:\n%s", err, output)
+		}
+		return
+	}
+
 	for name, test := range map[string]struct {
 		outdated, catchUpFirst bool
 		wantClient             bool
