@@ -161,7 +161,7 @@ func (h *Handler) runStatus(v *decide.View) api.Status {
 
 	if run.ID != "" {
 		status.Run = statusof.Run(v)
-		status.Run.Troubled = run.Troubled == run.ID // the record marks a troubled run with that run's own ID
+		status.Run.Troubled = decide.LeavesTroubledRelease(run)
 
 		// A cancelled run is shown as cancelled even if it also failed.
 		if wasCancelled(run) {

@@ -172,3 +172,21 @@ func TestCommitDeletesPreviousBinary(t *testing.T) {
 		}
 	}
 }
+
+func TestLeavesTroubledRelease(t *testing.T) {
+	for name, test := range map[string]struct {
+		run  runstate.Run
+		want bool
+	}{
+		"marked":               {runstate.Run{By: "root", Troubled: "R2"}, true},
+		"mark of an older run": {runstate.Run{By: "root", Troubled: "R1"}, false},
+		"by the bake time":     {runstate.Run{By: ByBakeTime + "not ready)"}, true},
+		"by the analysis":      {runstate.Run{By: ByAnalysis}, true},
+		"by an operator":       {runstate.Run{By: "root"}, false},
+	} {
+		test.run.ID, test.run.Kind = "R2", tracking.KindRollback
+		if got := LeavesTroubledRelease(&test.run); got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}

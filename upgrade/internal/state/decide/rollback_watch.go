@@ -2,6 +2,7 @@ package decide
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/runstate"
@@ -64,6 +65,13 @@ func (v *View) NoteTrouble(rollback *runstate.Run, alarms []api.Alarm) {
 		rollback.NoRollback = previous.NoRollback
 		rollback.NoRollbackOf = previous.NoRollbackOf
 	}
+}
+
+// LeavesTroubledRelease reports whether r is a rollback from a release that had failed, or was under an alarm. A bake
+// time or an analysis asks for a rollback only then, even if the record holds neither failure nor alarm.
+func LeavesTroubledRelease(r *runstate.Run) bool {
+	judgedBad := isBakeTime(r.By) || strings.HasPrefix(r.By, ByAnalysis)
+	return r.Kind == tracking.KindRollback && (r.Troubled == r.ID || judgedBad)
 }
 
 // inheritTroubleMarks marks retry as Troubled and as Damaged if the earlier attempt was. A run has such a mark if the

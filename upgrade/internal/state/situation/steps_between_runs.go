@@ -149,7 +149,9 @@ func (p *plan) atRest() {
 		p.investigateRelease()
 	case rollbackAbandoned(status):
 		p.rollback()
-		p.rollBackTo(p.Run.From, "undo the rollback, and return to "+p.Run.From)
+		if !p.Run.Troubled { // or else the version that the rollback left is no way out
+			p.rollBackTo(p.Run.From, "undo the rollback, and return to "+p.Run.From)
+		}
 		p.add("install the release that should run everywhere", p.installCommand()...)
 	case mixedVersions && upgradeHadFailures:
 		p.add("try the failed members again", append(p.installCommand(), "--skip-check", failedBefore)...)
