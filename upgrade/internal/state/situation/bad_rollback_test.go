@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// After a rollback has stopped halfway, the way back is advised only if it does not lead to a release that has failed.
+// The status advises undoing a rollback that has stopped halfway only if the release that it left has not failed.
 func TestAdviceAfterAnAbandonedRollback(t *testing.T) {
 	for _, troubled := range []bool{false, true} {
 		status := upgraded(3)
