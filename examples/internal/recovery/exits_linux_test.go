@@ -216,6 +216,43 @@ func TestStopBeforeBootIsNoCrash(t *testing.T) {
 	})
 }
 
+// The application's signal.Ignore removes the handler that marks a stop. That must be back before the first client is
+// served, which is earlier than the start of the engine.
+func TestStopAfterSignalIgnoreIsNoCrash(t *testing.T) {
+	t.Parallel()
+	const ignores = "IGNORES_TERM_FIRST=" + both
+	stopInTrial := func(t *testing.T, env ...string) {
+		s := startOn(t, oldkerneltest.Linux4_18, append(env, longTrial, ignores, "ON_TERM=0")...)
+		reached, _ := s.PauseAt(release + " begins to serve")
+		s.beginUpgrade()
+		s.signal(syscall.SIGTERM, reached(1))
+		s.staysStopped()
+	}
+
+	matrix := tiertest.NewMatrix(t, "trial")
+	matrix.Run("trial", func(t *testing.T) { stopInTrial(t) })
+	matrix.Run("trial of a daemon", func(t *testing.T) { stopInTrial(t, "HABITS=daemon") })
+	matrix.Run("bake time", func(t *testing.T) {
+		s := start(t, ignores, "ON_TERM=1", "UNWATCHED="+both)
+		s.baking()
+		s.Stop()
+
+		reached, resume := s.PauseAt(release + " begins to serve")
+		for n := 1; n <= 2; n++ {
+			s.Start(s.Command("./app"))
+			s.signal(syscall.SIGTERM, reached(n))
+			s.staysStopped()
+		}
+
+		resume()
+		s.Start(s.Command("./app"))
+		s.Await("the server answers", func() bool { return s.get("/ping") != "" })
+		if crashes := s.observation().Crashes; crashes > 0 {
+			t.Errorf("%d stops were taken for crashes", crashes)
+		}
+	})
+}
+
 // The application is still shutting down when its release is accepted.
 func TestStopOutlastsTheTrial(t *testing.T) {
 	s := start(t, "OWN_SIGNALS="+release)
@@ -268,7 +305,7 @@ func TestSignalToAnOldProcessHidesNoCrash(t *testing.T) {
 
 func TestExitInATrial(t *testing.T) {
 	t.Parallel()
-	matrix := tiertest.NewMatrix(t, "status 0", "own handler", "own handler after signal.Ignore", "hand-over")
+	matrix := tiertest.NewMatrix(t, "status 0", "own handler", "hand-over")
 	matrix.Run("status 0", func(t *testing.T) {
 		s := start(t, longTrial)
 		pid := s.onTrial()
@@ -303,11 +340,6 @@ func TestExitInATrial(t *testing.T) {
 	})
 	matrix.Run("own handler", func(t *testing.T) {
 		s := startOn(t, oldkerneltest.Linux4_18, longTrial, "ON_TERM=0")
-		s.signal(syscall.SIGTERM, s.onTrial())
-		s.staysStopped()
-	})
-	matrix.Run("own handler after signal.Ignore", func(t *testing.T) {
-		s := startOn(t, oldkerneltest.Linux4_18, longTrial, "ON_TERM=0", "IGNORES_TERM_FIRST="+both)
 		s.signal(syscall.SIGTERM, s.onTrial())
 		s.staysStopped()
 	})

@@ -145,6 +145,7 @@ func (a *app) beginServing() error {
 		panic("this release is no good")
 	}
 	reach("serves")
+	pause("begins to serve")
 
 	a.warmth.serving.Store(true)
 	if on("PID_LINKS") && *a.handOver != nil {

@@ -67,11 +67,3 @@ func (s *Started) Progressing(d time.Duration) bool {
 	defer s.Trial.mu.Unlock()
 	return s.Trial.progressing(journal.Guard{Confirm: d, Longest: limits.DefaultMemberTimeout}, time.Now())
 }
-
-// LeaveSignals stops intercepting SIGTERM and SIGINT, which the library does during startup so that a requested stop
-// does not count as a crash. From now on, the application reports them through AskedToEnd.
-func (s *Started) LeaveSignals() {
-	if s.stopCatching != nil {
-		s.stopCatching()
-	}
-}

@@ -51,6 +51,16 @@ func (s *Started) renewMarks() {
 	}
 }
 
+// LeaveSignals stops intercepting SIGTERM and SIGINT, which the library does during startup so that a requested stop
+// does not count as a crash. From now on, the application reports them through AskedToEnd. It has set up its signals,
+// so the marks are renewed at once: a stop may come as soon as the server is seen to be up.
+func (s *Started) LeaveSignals() {
+	if s.stopCatching != nil {
+		s.stopCatching()
+	}
+	sigaction.RenewMarks()
+}
+
 // PauseMarks keeps stop signals to this process from explaining the exit of its successor in a hand-over.
 func (s *Started) PauseMarks() {
 	if s.marksStops {
@@ -58,7 +68,7 @@ func (s *Started) PauseMarks() {
 	}
 }
 
-// ResumeMarks undoes PauseMarks. It also covers a signal that the application has begun to handle since Boot.
+// ResumeMarks undoes PauseMarks.
 func (s *Started) ResumeMarks() {
 	if s.marksStops {
 		crashlog.MarkStops(s.Program)

@@ -103,7 +103,6 @@ func (s *Started) hasWatchdogOfObservation() bool {
 // Runs records that the application has finished its startup, and called Run.
 func (s *Started) Runs() {
 	s.Trial.Runs()
-	s.ResumeMarks()
 
 	// Dismiss the watchdog of a restart or rollback. It stays until now because the application may refuse to run in
 	// a process that it has run in before, as when it finds its own PID file.
