@@ -89,7 +89,7 @@ func (t *Turn) obstaclesToReturn(v *decide.View) reversal.Facts {
 		// Only an operator's rollback that undoes no earlier rollback may be reversed at all.
 		reversal.Disabled:     !decide.OperatorLeaves(run, v.Local.Version),
 		reversal.Withdrawn:    t.c.Checker.withdrawn(v.Local.Version),
-		reversal.Failed:       failedHere || run.Troubled == run.ID,
+		reversal.Failed:       failedHere || decide.LeavesTroubledRelease(run),
 		reversal.Alarmed:      t.UnderAlarm(v),
 		reversal.DataRestored: run.Rules.RestoreData,
 	}

@@ -88,8 +88,7 @@ func leftGoodReleaseForAlarmedOne(run *runstate.Run) bool {
 	if !Succeeded(run) || !OperatorLeaves(run, run.From) || !slices.Contains(run.Ran, run.From) {
 		return false
 	}
-	leftTroubledRelease := run.Troubled == run.ID
-	return !leftTroubledRelease && Alarmed(run, run.Archive.Version)
+	return !LeavesTroubledRelease(run) && Alarmed(run, run.Archive.Version)
 }
 
 // updateLastGood returns the leader's step that sets or clears Run.LastGood, or the zero Step.

@@ -190,3 +190,20 @@ func TestLeavesTroubledRelease(t *testing.T) {
 		}
 	}
 }
+
+// An operator who retries an automatic rollback still leaves a release that has failed.
+func TestRetryOfARollbackLeavesTheSameRelease(t *testing.T) {
+	for by, troubled := range map[string]bool{ByBakeTime + "not ready)": true, ByAnalysis: true, "root": false} {
+		v := rollbackOfThree()
+		v.Run.By = by
+
+		for _, id := range []string{"first retry", "second retry"} {
+			retry := runstate.Run{ID: id, Kind: tracking.KindRollback, RetryOf: v.Run.ID, From: v.Run.From, By: "root"}
+			v.NoteTrouble(&retry, nil)
+			if got := LeavesTroubledRelease(&retry); got != troubled {
+				t.Errorf("%s of a rollback by %s: troubled is %v", id, by, got)
+			}
+			v.Run = retry
+		}
+	}
+}

@@ -74,10 +74,10 @@ func LeavesTroubledRelease(r *runstate.Run) bool {
 	return r.Kind == tracking.KindRollback && (r.Troubled == r.ID || judgedBad)
 }
 
-// inheritTroubleMarks marks retry as Troubled and as Damaged if the earlier attempt was. A run has such a mark if the
-// field holds the run's own ID.
+// inheritTroubleMarks marks retry as Troubled and as Damaged if the earlier attempt was, because it may have another
+// requester. A run has such a mark if the field holds the run's own ID.
 func inheritTroubleMarks(retry, earlier *runstate.Run) {
-	if earlier.Troubled == earlier.ID {
+	if LeavesTroubledRelease(earlier) {
 		retry.Troubled = retry.ID
 	}
 	if earlier.Damaged == earlier.ID {
@@ -154,7 +154,7 @@ func (v *View) mayHoldRollback(a runstate.RunAnalysis) bool {
 	case finding.Inherited:
 		return false
 	}
-	return r.Troubled != r.ID // members on a bad release are no better off
+	return !LeavesTroubledRelease(r) // members on a bad release are no better off
 }
 
 // HeldRollback reports whether the run is a rollback that an alarm has brought to a stop.
