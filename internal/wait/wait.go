@@ -22,15 +22,15 @@ func For(ctx context.Context, d time.Duration) error {
 // Routine is the period of the checks that go on for minutes after an upgrade. See [Tick].
 const Routine = 2 * time.Second
 
-// Tick is like [For], but sleeps until the clock shows a multiple of period, which takes between half a period and one
-// and a half. Routine checks use it, so that they all share one wake-up. On an idle server, waking the process costs
-// more than the checks do.
+// Tick is like [For], but sleeps until the clock shows the next multiple of period, which takes at most that long.
+// Routine checks use it, so that they all share one wake-up. On an idle server, waking the process costs more than the
+// checks do.
 func Tick(ctx context.Context, period time.Duration) error { return For(ctx, UntilTick(period)) }
 
 // UntilTick returns how long [Tick] would sleep now.
 func UntilTick(period time.Duration) time.Duration {
 	now := time.Now()
-	return now.Add(period).Round(period).Sub(now)
+	return now.Truncate(period).Add(period).Sub(now)
 }
 
 // Within returns a context that times out after d, with the cause "no answer within d".

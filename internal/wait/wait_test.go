@@ -8,19 +8,22 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// Loops that begin at different times must wake together, and none may spin.
+// Loops that begin at different times must wake together, and none may spin. Others rely on the period as a
+// limit, such as a command that waits for the server to recreate its socket.
 func TestTickSharesWakeUps(t *testing.T) {
 	for offset := time.Duration(0); offset < wait.Routine; offset += 333 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			origin := time.Now()
 			time.Sleep(offset)
 
-			for range 3 {
+			for round := range 3 {
 				began := time.Now()
 				if err := wait.Tick(t.Context(), wait.Routine); err != nil {
 					t.Fatal(err)
 				}
-				if slept := time.Since(began); slept < wait.Routine/2 || slept > wait.Routine*3/2 {
+				slept := time.Since(began)
+				spins := round > 0 && slept < wait.Routine/2
+				if spins || slept > wait.Routine {
 					t.Errorf("offset %v: slept for %v", offset, slept)
 				}
 				if woke := time.Since(origin); woke%wait.Routine != 0 {
