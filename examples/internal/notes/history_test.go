@@ -24,6 +24,7 @@ type history struct {
 	runs          string          // the version that has answered last
 	schemas       map[string]int  // by version
 	kept          string          // the version to which a rollback must be possible, if any
+	kills         int             // since the last upgrade
 	acknowledged  map[string]bool // notes that have to be on the disk; true if the server has to show them
 	mayRestore    bool            // in this step, the operator confirmed or was notified that a copy replaces the data
 }
@@ -48,7 +49,7 @@ func TestHistories(t *testing.T) {
 			h.install(h.current("1.0.0"))
 			h.hold()
 			steps := []func(){h.upgrade, h.upgrade, h.upgrade, h.fail, h.fail, h.rollback, h.rollback, h.die,
-				h.unstage, h.commit, h.restore, h.Kill, h.restart, h.killedRestart}
+				h.unstage, h.commit, h.restore, h.kill, h.restart, h.killedRestart}
 			for range 12 {
 				if _, err := os.Stat(h.Path("../backup")); err != nil && h.IntN(2) == 0 {
 					h.backUp()
@@ -90,6 +91,10 @@ func (h *history) hold() {
 			h.follow(screen, "--restore-data")
 		}
 	}
+	if h.rolledBackByItself() {
+		h.kept = ""
+	}
+
 	found, data := slices.Clone(shown), h.status().Members[0].Data
 	for _, f := range data.Aside {
 		found = append(found, h.notesIn(f.Path)...)
@@ -106,6 +111,18 @@ func (h *history) hold() {
 	h.acknowledged[h.add()] = true
 }
 
+// kill ends all processes of the server, which counts as a crash while a release is observed.
+func (h *history) kill() {
+	h.Kill()
+	h.kills++
+}
+
+// rolledBackByItself reports whether the server has returned to the kept version, as it may after three crashes.
+func (h *history) rolledBackByItself() bool {
+	version, _, _ := h.get("")
+	return h.kills >= 3 && version == h.kept
+}
+
 // release stages the next release, which may migrate the data.
 func (h *history) release(flaw string) string {
 	h.minor++
@@ -120,6 +137,7 @@ func (h *history) release(flaw string) string {
 func (h *history) upgrade() {
 	h.ok("--yes", h.release(""))
 	h.kept = h.runs
+	h.kills = 0
 }
 
 // fail installs a faulty release. If that release serves, it stores a note meanwhile.
@@ -170,14 +188,18 @@ func (h *history) die() {
 		return
 	}
 	h.describe(h.runs, h.schemas[h.runs], "crashes")
-	h.Kill()
+	defer h.describe(h.runs, h.schemas[h.runs], "")
+	h.kill()
 	h.start()
+	if h.rolledBackByItself() {
+		return
+	}
+
 	screen, _ := h.run("rollback", "--yes", "--timeout", "1s")
 	h.follow(screen, "put-back")
 	if out, err := exec.Command("cmp", h.binary(), h.Path(".app.previous")).CombinedOutput(); err == nil {
 		h.Fatalf("nothing was put back: %s", out)
 	}
-	h.describe(h.runs, h.schemas[h.runs], "")
 	h.kept = ""
 }
 
@@ -186,7 +208,7 @@ func (h *history) restart() { h.ok("restart", "--yes", "--watch") }
 // killedRestart kills the server at whichever step of a restart it has reached.
 func (h *history) killedRestart() {
 	h.ok("restart", "--yes", "--watch=false")
-	h.Kill()
+	h.kill()
 	h.start()
 	h.Await("the restart has ended", func() bool { return h.answers() && !h.status().RollingRestart.InProgress() })
 }
@@ -234,7 +256,7 @@ func (h *history) backUp() {
 // restore puts a backup in the place of the directory for upgrades, which has the record.
 func (h *history) restore() {
 	if _, err := os.Stat(h.Path("../backup")); err == nil {
-		h.Kill()
+		h.kill()
 		h.Log("the backup is restored")
 		h.Must(os.RemoveAll(h.Path("app-upgrades")))
 		h.Must(os.Rename(h.Path("../backup"), h.Path("app-upgrades")))
