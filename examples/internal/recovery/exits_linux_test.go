@@ -187,70 +187,64 @@ func TestStopInABakeTimeIsNoCrash(t *testing.T) {
 
 func TestStopBeforeBootIsNoCrash(t *testing.T) {
 	t.Parallel()
+	const stage = "reads its settings"
+
 	matrix := tiertest.NewMatrix(t, "bake time")
 	matrix.Run("trial", func(t *testing.T) {
-		s := start(t, longTrial, "ON_TERM_EARLY=1")
-		reached, _ := s.PauseAt(release + " reads its settings")
-		s.beginUpgrade()
-		s.signal(syscall.SIGTERM, reached(1))
-		s.staysStopped()
+		start(t, longTrial, "ON_TERM_EARLY=1").stopInTrial(stage)
 	})
 	matrix.Run("bake time", func(t *testing.T) {
-		s := start(t, "ON_TERM_EARLY=1", "UNWATCHED="+both)
-		s.baking()
-		s.Stop()
-
-		reached, resume := s.PauseAt(release + " reads its settings")
-		for n := 1; n <= 3; n++ {
-			s.Start(s.Command("./app"))
-			s.signal(syscall.SIGTERM, reached(n))
-			s.staysStopped()
-		}
-
-		resume()
-		s.Start(s.Command("./app"))
-		s.Await("the server answers", func() bool { return s.get("/ping") != "" })
-		if crashes := s.observation().Crashes; crashes > 0 {
-			t.Errorf("%d stops were taken for crashes", crashes)
-		}
+		start(t, "ON_TERM_EARLY=1", "UNWATCHED="+both).stopInBakeTime(stage)
 	})
 }
 
-// The application's signal.Ignore removes the handler that marks a stop. That must be back before the first client is
-// served, which is earlier than the start of the engine.
+// The application's signal.Ignore removes the handler that marks a stop. The library must restore that handler before
+// the server answers, although the engine starts only later.
 func TestStopAfterSignalIgnoreIsNoCrash(t *testing.T) {
 	t.Parallel()
+	const stage = "begins to serve"
 	const ignores = "IGNORES_TERM_FIRST=" + both
-	stopInTrial := func(t *testing.T, env ...string) {
-		s := startOn(t, oldkerneltest.Linux4_18, append(env, longTrial, ignores, "ON_TERM=0")...)
-		reached, _ := s.PauseAt(release + " begins to serve")
-		s.beginUpgrade()
-		s.signal(syscall.SIGTERM, reached(1))
+
+	matrix := tiertest.NewMatrix(t, "trial")
+	matrix.Run("trial", func(t *testing.T) {
+		startOn(t, oldkerneltest.Linux4_18, longTrial, ignores, "ON_TERM=0").stopInTrial(stage)
+	})
+	matrix.Run("trial of a daemon", func(t *testing.T) {
+		startOn(t, oldkerneltest.Linux4_18, longTrial, ignores, "ON_TERM=0", "HABITS=daemon").stopInTrial(stage)
+	})
+	matrix.Run("bake time", func(t *testing.T) {
+		start(t, ignores, "ON_TERM=1", "UNWATCHED="+both).stopInBakeTime(stage)
+	})
+}
+
+// stopInTrial upgrades the server, and stops the release at a stage of its start. It wants the server to stay stopped.
+func (s app) stopInTrial(stage string) {
+	s.Helper()
+	reached, _ := s.PauseAt(release + " " + stage)
+	s.beginUpgrade()
+	s.signal(syscall.SIGTERM, reached(1))
+	s.staysStopped()
+}
+
+// stopInBakeTime stops an accepted release three times at a stage of its start. It wants no stop to count as a crash.
+func (s app) stopInBakeTime(stage string) {
+	s.Helper()
+	s.baking()
+	s.Stop()
+
+	reached, resume := s.PauseAt(release + " " + stage)
+	for n := 1; n <= 3; n++ {
+		s.Start(s.Command("./app"))
+		s.signal(syscall.SIGTERM, reached(n))
 		s.staysStopped()
 	}
 
-	matrix := tiertest.NewMatrix(t, "trial")
-	matrix.Run("trial", func(t *testing.T) { stopInTrial(t) })
-	matrix.Run("trial of a daemon", func(t *testing.T) { stopInTrial(t, "HABITS=daemon") })
-	matrix.Run("bake time", func(t *testing.T) {
-		s := start(t, ignores, "ON_TERM=1", "UNWATCHED="+both)
-		s.baking()
-		s.Stop()
-
-		reached, resume := s.PauseAt(release + " begins to serve")
-		for n := 1; n <= 2; n++ {
-			s.Start(s.Command("./app"))
-			s.signal(syscall.SIGTERM, reached(n))
-			s.staysStopped()
-		}
-
-		resume()
-		s.Start(s.Command("./app"))
-		s.Await("the server answers", func() bool { return s.get("/ping") != "" })
-		if crashes := s.observation().Crashes; crashes > 0 {
-			t.Errorf("%d stops were taken for crashes", crashes)
-		}
-	})
+	resume()
+	s.Start(s.Command("./app"))
+	s.Await("the server answers", func() bool { return s.get("/ping") != "" })
+	if crashes := s.observation().Crashes; crashes > 0 {
+		s.Errorf("%d stops were taken for crashes", crashes)
+	}
 }
 
 // The application is still shutting down when its release is accepted.
