@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// Loops that begin at different times must wake together, and none may spin. Others rely on the period as a
-// limit, such as a command that waits for the server to recreate its socket.
+// Loops that begin at different times must wake together, and none may spin. No wait may exceed the period,
+// because a command waits only that long for the server to recreate its socket.
 func TestTickSharesWakeUps(t *testing.T) {
 	for offset := time.Duration(0); offset < wait.Routine; offset += 333 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
