@@ -217,6 +217,19 @@ func TestStopAfterSignalIgnoreIsNoCrash(t *testing.T) {
 	})
 }
 
+// Nothing announces a signal.Ignore in a running server, so the library must look for it again and again.
+func TestStopAfterALateSignalIgnoreIsNoCrash(t *testing.T) {
+	s := machines()["killed witness"].upgrade(t, "ON_TERM=1")
+	s.watched()
+	s.fault("signals")
+	s.AwaitLog(release + " has its earlier handler")
+
+	s.stop()
+	if s.watched(); s.observation().Crashes > 0 {
+		t.Error("the stop was taken for a crash")
+	}
+}
+
 // stopInTrial upgrades the server, and stops the release at a stage of its start. It wants the server to stay stopped.
 func (s app) stopInTrial(stage string) {
 	s.Helper()

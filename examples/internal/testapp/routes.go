@@ -111,6 +111,7 @@ func (a *app) addFaults(mux *http.ServeMux) {
 		"exit1":   func() { os.Exit(1) },
 		"leak":    leakDescriptors,
 		"memory":  func() { useMemory(1000) },
+		"signals": setUpSIGTERMAgain,
 		"threads": useThreads,
 	} {
 		mux.HandleFunc("/"+name, func(http.ResponseWriter, *http.Request) { go fault() })

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	"unsafe"
 )
 
 // handleSignals installs the application's own handlers, which race with the library's.
@@ -62,6 +63,31 @@ func exitOnSIGTERM(status string) {
 	if code, err := strconv.Atoi(status); err == nil {
 		onSignal(syscall.SIGTERM, func() { os.Exit(code) })
 	}
+}
+
+// setUpSIGTERMAgain does what a reload may do in a running server: it discards all handlers of SIGTERM, and installs its
+// own again. It logs when the kernel has the earlier handler once more, which is the library's.
+func setUpSIGTERMAgain() {
+	earlier := handlerOfSIGTERM()
+	signal.Ignore(syscall.SIGTERM)
+	exitOnSIGTERM(setting("ON_TERM"))
+
+	for handlerOfSIGTERM() != earlier {
+		time.Sleep(10 * time.Millisecond)
+	}
+	log.Println(version, "has its earlier handler")
+}
+
+// handlerOfSIGTERM returns the address that the kernel calls for SIGTERM.
+func handlerOfSIGTERM() uintptr {
+	const maskBytes = 8
+	var action [16]uintptr // the kernel's struct sigaction begins with the handler
+	_, _, errno := syscall.RawSyscall6(syscall.SYS_RT_SIGACTION, uintptr(syscall.SIGTERM), 0,
+		uintptr(unsafe.Pointer(&action)), maskBytes, 0, 0)
+	if errno != 0 {
+		must(errno)
+	}
+	return action[0]
 }
 
 // logSIGTERM logs the first SIGTERM, and leaves the exit to the test.
