@@ -181,9 +181,6 @@ func (r *roleSim) request() {
 
 // stalls reports whether member, and whether the leader, has stopped applying the log.
 func (r *roleSim) stalls(member string) (own, leader bool) {
-	if r.w == nil { // the first processes are starting
-		return false, false
-	}
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
 	return r.hangs(r.w.machines[member].proc), r.hangs(r.leader())

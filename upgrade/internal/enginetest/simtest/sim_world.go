@@ -61,8 +61,9 @@ type event struct {
 	do   func()
 }
 
-// newWorld sets up the simulation that s describes, and boots its machines.
-func newWorld(t *testing.T, s Sim) *world {
+// newWorld sets up the simulation that s describes, boots its machines, and calls the functions in adjust. It holds the
+// mutex throughout, so that no process runs in a world that is not yet adjusted.
+func newWorld(t *testing.T, s Sim, adjust []func(*world)) *world {
 	w := &world{
 		t: t, sim: s, dir: t.TempDir(), log: &eventLog{begin: time.Now()}, seen: map[string]int{},
 		rng: rand.New(rand.NewPCG(s.Seed, 0x6c656164)), machines: map[string]*machine{}, arrived: make(chan struct{}, 1),
@@ -90,6 +91,9 @@ func newWorld(t *testing.T, s Sim) *world {
 	}
 	if s.Maintenance {
 		w.beginMaintenance()
+	}
+	for _, change := range adjust {
+		change(w)
 	}
 	return w
 }

@@ -79,12 +79,7 @@ func (s Sim) run(t *testing.T, adjust ...func(*world)) (out outcome) {
 	t.Helper()
 	ok := t.Run(fmt.Sprintf("seed=%d", s.Seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, s)
-			w.mu.Lock()
-			for _, change := range adjust {
-				change(w)
-			}
-			w.mu.Unlock()
+			w := newWorld(t, s, adjust)
 			begin := time.Now()
 			out.err = w.play()
 			w.end()
