@@ -221,7 +221,7 @@ func TestStopAfterSignalIgnoreIsNoCrash(t *testing.T) {
 func TestStopAfterALateSignalIgnoreIsNoCrash(t *testing.T) {
 	s := machines()["killed witness"].upgrade(t, "ON_TERM=1")
 	s.watched()
-	s.fault("signals")
+	s.fault("ignore-sigterm")
 	s.AwaitLog(release + " has its earlier handler")
 
 	s.stop()

@@ -106,13 +106,13 @@ func repeat(w http.ResponseWriter, r *http.Request, text string, interval time.D
 
 func (a *app) addFaults(mux *http.ServeMux) {
 	for name, fault := range map[string]func(){
-		"panic":   func() { panic("a bug") },
-		"exit0":   func() { os.Exit(0) },
-		"exit1":   func() { os.Exit(1) },
-		"leak":    leakDescriptors,
-		"memory":  func() { useMemory(1000) },
-		"signals": setUpSIGTERMAgain,
-		"threads": useThreads,
+		"panic":          func() { panic("a bug") },
+		"exit0":          func() { os.Exit(0) },
+		"exit1":          func() { os.Exit(1) },
+		"leak":           leakDescriptors,
+		"memory":         func() { useMemory(1000) },
+		"ignore-sigterm": setUpSIGTERMAgain,
+		"threads":        useThreads,
 	} {
 		mux.HandleFunc("/"+name, func(http.ResponseWriter, *http.Request) { go fault() })
 	}
