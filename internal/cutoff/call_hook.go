@@ -32,16 +32,18 @@ type Hook struct {
 
 // A call is one call of a hook.
 type call struct {
-	ctx  context.Context
-	rule rule
-	done chan struct{} // closed when the hook has returned
+	ctx    context.Context
+	cancel context.CancelFunc // releases ctx
+	rule   rule
+	began  time.Time     // the time limit counts from here
+	done   chan struct{} // closed when the hook has returned
 }
 
 // Call calls f, which calls the hook, by the rule for use, and returns its error. If that rule abandons calls, f must
 // write no variable that the caller reads after an error.
 //
 // The hook is never started while an abandoned call of it is running, or a migration could run twice. Call waits for
-// that one within its own limit.
+// that one within its own limit or, if the rule is queued, within the limit of that call.
 func (h *Hook) Call(ctx context.Context, use Use, f func(context.Context) error) error {
 	return h.call(ctx, use.rule(), f)
 }
@@ -63,14 +65,12 @@ func Call(ctx context.Context, limit time.Duration, f func(context.Context) erro
 // call calls f, and returns its error. The rule r sets the time limit, whether to abandon an overdue f, and what a
 // panic in f means.
 func (h *Hook) call(ctx context.Context, r rule, f func(context.Context) error) error {
-	began := time.Now()
-	if r.limit != unlimited {
-		var cancel context.CancelFunc
-		ctx, cancel = withLimit(ctx, r.limit)
-		defer cancel()
-	}
+	c := &call{ctx: ctx, cancel: func() {}, rule: r, done: make(chan struct{})}
+	defer func() { c.cancel() }()
 
-	c := &call{ctx: ctx, rule: r, done: make(chan struct{})}
+	if r.overlap != queued {
+		c.startClock() // the wait for an earlier call counts toward the limit
+	}
 	if err := h.begin(c); err != nil {
 		return err
 	}
@@ -78,13 +78,13 @@ func (h *Hook) call(ctx context.Context, r rule, f func(context.Context) error) 
 	// A call that is never abandoned runs in the caller's goroutine, where a panic keeps its stack.
 	if r.overdue == waitForIt {
 		defer h.end(c)
-		return f(ctx)
+		return f(c.ctx)
 	}
 
 	// Any other call runs in its own goroutine, so that await can abandon it.
 	outcomes := make(chan outcome, 1)
 	go h.runAbandonable(c, f, outcomes)
-	return c.await(outcomes, began)
+	return c.await(outcomes)
 }
 
 // runAbandonable runs f as the hook call c, and sends the outcome, even if f panics or exits its goroutine. If the
@@ -106,6 +106,14 @@ func (h *Hook) runAbandonable(c *call, f func(context.Context) error, outcomes c
 	o.err = f(c.ctx)
 }
 
+// startClock starts the time limit of c, if it has one.
+func (c *call) startClock() {
+	c.began = time.Now()
+	if c.rule.limit != unlimited {
+		c.ctx, c.cancel = withLimit(c.ctx, c.rule.limit)
+	}
+}
+
 // withLimit returns a context that ends after limit. If ctx ends no later, its cause is kept, which says more.
 func withLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= limit {
@@ -121,14 +129,13 @@ type outcome struct {
 	stack    []byte
 }
 
-// await waits for the outcome of the hook call c, or abandons the call if it is overdue. The time limit counts from
-// began.
-func (c *call) await(outcomes <-chan outcome, began time.Time) error {
+// await waits for the outcome of the hook call c, or abandons the call if it is overdue.
+func (c *call) await(outcomes <-chan outcome) error {
 	limit := c.rule.limit
 	cancelled := c.abandoningCancellation()
 
 	limitWithGrace := max(limit, limit+Grace) // max guards against an overflow of the sum
-	late := time.NewTimer(limitWithGrace - time.Since(began))
+	late := time.NewTimer(limitWithGrace - time.Since(c.began))
 	defer late.Stop()
 
 	select {
@@ -169,12 +176,17 @@ func (h *Hook) begin(c *call) error {
 		if earlier == nil {
 			return nil
 		}
-		if c.rule.overlap == skipped {
-			return c.notCalled()
+
+		// Only its limit shows that the earlier call hangs. It may also be abandoned because its caller has given up.
+		var earlierOverdue <-chan time.Time
+		if c.rule.overlap == queued {
+			earlierOverdue = time.After(earlier.rule.limit - time.Since(earlier.began))
 		}
 
 		select {
 		case <-earlier.done:
+		case <-earlierOverdue:
+			return c.notCalled()
 		case <-c.ctx.Done():
 			return c.notCalled()
 		}
@@ -199,6 +211,9 @@ func (h *Hook) tryBegin(c *call) *call {
 		}
 	}
 
+	if c.rule.overlap == queued {
+		c.startClock()
+	}
 	h.running = append(h.running, c)
 	return nil
 }

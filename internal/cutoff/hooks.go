@@ -72,8 +72,8 @@ type overlap int
 
 const (
 	concurrent overlap = iota
-	serial             // it waits for the other call
-	skipped            // it is left out, without waiting for any call
+	serial             // it waits for the other call, within its own limit
+	queued             // it waits, and then has its whole limit; it is left out once the other call is overdue
 )
 
 // rule returns how the hook is called for the use u. The columns are its name, its time limit, and the treatment of an
@@ -101,7 +101,7 @@ func (u Use) rule() rule {
 		Readable: {"Readable hook", 10 * time.Second, abandonLate, panicPropagates, concurrent},
 
 		// An overdue call is abandoned, because it may block on the server's own lock for as long as the data are open.
-		FormatOfOpenData: {"Format hook", 3 * time.Second, abandonAtOnce, panicIsFatal, skipped},
+		FormatOfOpenData: {"Format hook", 3 * time.Second, abandonAtOnce, panicIsFatal, queued},
 
 		// An upgrade waits for these hooks, because it then copies the data or starts a second process on the data.
 		Drain:     {"Drain hook", configured, waitForIt, panicPropagates, concurrent},

@@ -140,11 +140,10 @@ func TestCallsOnTimeMayOverlap(t *testing.T) {
 		name      string
 		use       Use
 		wantAfter time.Duration
-		wantErr   error
 	}{
 		{name: "Readable runs beside the other call", use: Readable, wantAfter: 0},
 		{name: "Checksum waits for it", use: Checksum, wantAfter: time.Second},
-		{name: "Format of open data is skipped", use: FormatOfOpenData, wantAfter: 0, wantErr: ErrEarlierCall},
+		{name: "Format of open data waits for it", use: FormatOfOpenData, wantAfter: time.Second},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -160,12 +159,30 @@ func TestCallsOnTimeMayOverlap(t *testing.T) {
 
 				err := hook.Call(t.Context(), test.use, func(context.Context) error { return nil })
 
-				if took := time.Since(began); took != test.wantAfter || !errors.Is(err, test.wantErr) {
-					t.Errorf("got %v after %v, want %v after %v", err, took, test.wantErr, test.wantAfter)
+				if took := time.Since(began); took != test.wantAfter || err != nil {
+					t.Errorf("got %v after %v, want nil after %v", err, took, test.wantAfter)
 				}
 			})
 		})
 	}
+}
+
+// Format may block for as long as the data are open. That must not delay every later question, and so a rollback.
+func TestQueuedCallWaitsOnlyUntilTheOtherIsOverdue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hook Hook
+		defer time.Sleep(time.Hour) // until the hook has returned
+		go hook.Call(t.Context(), FormatOfOpenData, takesAnHour)
+		time.Sleep(time.Second)
+
+		for _, wantAfter := range []time.Duration{2 * time.Second, 0} {
+			began := time.Now()
+			err := hook.Call(t.Context(), FormatOfOpenData, takesAnHour)
+			if took := time.Since(began); took != wantAfter || !errors.Is(err, ErrEarlierCall) {
+				t.Errorf("got %v after %v, want ErrEarlierCall after %v", err, took, wantAfter)
+			}
+		}
+	})
 }
 
 func TestCallKeepsTheCauseOfAnEqualDeadline(t *testing.T) {

@@ -115,10 +115,6 @@ func (s *Set) formats(l layout, copy string) (then, now string, err error) {
 // Readable returns an error if the Format hook shows that the earlier version could not read the open data. It returns
 // nil if the hook is missing or blocks; StillReadable checks again once the data is closed.
 func (s *Set) Readable(ctx context.Context, version string) error {
-	// Every return stores, for Vouches, whether this call has compared the formats of the data and a copy.
-	compared := false
-	defer func() { s.compared.Store(compared) }()
-
 	if s.Format == nil {
 		return nil
 	}
@@ -126,19 +122,22 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 	err := s.formatCalls.Call(ctx, cutoff.FormatOfOpenData, func(context.Context) error {
 		return s.StillReadable(version)
 	})
-	switch {
-	case errors.Is(err, cutoff.ErrEarlierCall):
-		return nil // an earlier call of the hook is still blocked
-	case errors.Is(err, cutoff.ErrAbandoned) && ctx.Err() != nil:
-		return context.Cause(ctx)
-	case errors.Is(err, cutoff.ErrAbandoned):
-		s.Logger.Warn("Format does not answer while the data are open, retrying after they are closed", "error", err)
-		return nil
+	if !errors.Is(err, cutoff.ErrAbandoned) {
+		// The hook has answered, so the formats were compared if there is a copy.
+		_, hasCopy := s.CopyFor(version)
+		s.compared.Store(hasCopy)
+		return err
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx) // this says nothing about the hook or the data
 	}
 
-	// The hook has answered, so the formats were compared if there is a copy. The deferred call stores that.
-	_, compared = s.CopyFor(version)
-	return err
+	// The hook blocks. Only the call that it blocks in logs that.
+	if !errors.Is(err, cutoff.ErrEarlierCall) {
+		s.Logger.Warn("Format does not answer while the data are open, retrying after they are closed", "error", err)
+	}
+	s.compared.Store(false)
+	return nil
 }
 
 // ReadableAfterStop is like StillReadable, for a rollback that has just closed the data. It abandons a Format hook that

@@ -44,7 +44,7 @@ type Set struct {
 	rebuilt  atomic.Bool // the previous binary has the same version
 	settled  atomic.Bool // this binary is confirmed
 	reserved atomic.Bool // Reserve has created the file for a copy
-	compared atomic.Bool // the last call of Readable has compared the formats of the data and its copy
+	compared atomic.Bool // see Compared
 
 	Attached atomic.Bool // the engine's Readable hook is that of package datacopy
 	OwnHook  atomic.Bool // that hook also calls one of the application's
@@ -53,7 +53,8 @@ type Set struct {
 // Vouches reports whether a rollback would detect data that the previous binary cannot use.
 func (s *Set) Vouches() bool { return s.Check != nil || s.OwnHook.Load() || s.compared.Load() }
 
-// Compared reports whether the last call of Readable has compared the formats of the data and its copy.
+// Compared reports whether Readable has compared the formats of the data and its copy, in its last call that was not
+// cancelled.
 func (s *Set) Compared() bool { return s.compared.Load() }
 
 // CanCheck reports whether a hook of the Set can tell if a version can read the data.

@@ -114,6 +114,30 @@ func TestRollbackRestoresData(t *testing.T) {
 	})
 }
 
+// A rollback is refused before the server stops, even if Format is just answering the library's periodic question.
+func TestRollbackIsRefusedWhileFormatIsBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		asked := make(chan struct{})
+		cluster, _ := clusterWithData(t, func(c *Config) {
+			files := *Private[*datafiles.Set](c.Started)
+			format := files.Format
+			files.Format = func(path string) (string, error) {
+				select {
+				case asked <- struct{}{}:
+					time.Sleep(time.Second)
+				default: // the test is not waiting
+				}
+				return format(path)
+			}
+		}, "m1")
+		cluster.Install("1.1.0")
+
+		<-asked
+
+		wantRollbackRefused(t, cluster, api.RollbackOptions{}, Refusal{Reason: "DataNotReadable", Member: "m1"})
+	})
+}
+
 // replica is a member of a cluster over raft.
 type replica struct{ cluster.Membership }
 
