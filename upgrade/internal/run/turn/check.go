@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -101,7 +102,12 @@ func (c *Checker) restartable(ctx context.Context, r *runstate.Run) error {
 // set.
 func (c *Checker) readable(ctx context.Context, version string) error {
 	err := c.c.readableCalls.Call(ctx, cutoff.Readable, func(ctx context.Context) error {
-		return c.c.Readable(ctx, version)
+		err := c.c.Readable(ctx, version)
+		if err != nil && !hookTimedOut(err) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			// A driver may report the end of its context with an error of its own, which is no objection.
+			return fmt.Errorf("%w: %w", ctx.Err(), err)
+		}
+		return err
 	})
 
 	answered := ctx.Err() == nil && !hookTimedOut(err) && !errors.Is(err, cutoff.ErrEarlierCall)
