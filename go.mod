@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/raft v1.7.3 // v1.8.0 does not build with raft-boltdb v2.3.1
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0 // v2.3.1 does not build with raft v1.8.0
 	github.com/kballard/go-shellquote v0.0.0-20180428030007-95032a82bc51
-	github.com/moby/sys/mountinfo v0.8.0
+	github.com/moby/sys/mountinfo v0.8.1
 	github.com/prometheus/client_golang v1.25.0
 	github.com/spf13/afero v1.16.1
 	github.com/spf13/cobra v1.10.2
