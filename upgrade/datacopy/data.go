@@ -42,7 +42,7 @@ type Config struct {
 	//
 	// Format is called while the server has the data open, by a rollback and as often as [upgrade.Config.Readable]. So
 	// use the server's own driver: opening and closing an SQLite file in any other way drops this process's locks. If
-	// Format blocks on a lock, a rollback calls it again after the Stop hook.
+	// Format blocks on a lock, a rollback calls it again after the Stop hook, or the deferred calls of main.
 	Format func(path string) (string, error)
 
 	// Skip names files and directories below Path that are never copied, replaced or set aside, such as logs or keys.

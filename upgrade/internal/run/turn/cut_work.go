@@ -13,9 +13,9 @@ const restartTimeout = 2 * time.Minute // longer than restart.Command waits
 
 // prepareRollbackData checks or restores the application's data just before a rollback target is installed (see
 // Data.beforeInstall). A check that hangs fails the rollback after RestartLease. A restore has no time limit.
-func (t *Turn) prepareRollbackData(ctx context.Context, v decide.View, stopErr error) error {
+func (t *Turn) prepareRollbackData(ctx context.Context, v decide.View, progress restartProgress, stopErr error) error {
 	restoresLater := t.c.App.DefersFirst() && v.Run.Rules.RestoreData // the deferred calls may still write the data
-	stillOpen := t.c.App.Restart.Overlaps || restoresLater
+	stillOpen := t.c.App.Restart.Overlaps || restoresLater || progress.checksFormatLater
 	return t.Data.beforeInstall(ctx, &v, stillOpen, stopErr, t.c.RestartLease)
 }
 

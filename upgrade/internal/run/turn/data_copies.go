@@ -119,24 +119,36 @@ func (d *Data) prepareCopies(v *decide.View) (notes []string, err error) {
 }
 
 // beforeInstall checks or restores the data in a rollback, just before the binary is renamed into place. stopErr is the
-// result of the application's Stop hook. If overlaps is set, the next process starts while this one still has the data
-// open, so that process completes the work.
-func (d *Data) beforeInstall(ctx context.Context, v *decide.View, overlaps bool, stopErr error,
+// result of the application's Stop hook. If stillOpen is set, the work is completed later: after the deferred calls of
+// main, or by the next process in a hand-over.
+func (d *Data) beforeInstall(ctx context.Context, v *decide.View, stillOpen bool, stopErr error,
 	limit time.Duration) error {
 	if len(d.group()) == 0 || v.Run.Kind != tracking.KindRollback {
 		return nil
 	}
 	if v.Run.Rules.RestoreData {
-		return d.restoreCopy(v, overlaps, stopErr)
+		return d.restoreCopy(v, stillOpen, stopErr)
 	}
-	if overlaps || !d.named() { // the next process checks the data
+	if stillOpen || !d.named() { // the next process checks the data in any case
 		return nil
 	}
+	return d.checkFormat(ctx, v, limit)
+}
 
+// formatUnanswered reports whether the application's Format hook has not answered for the open data, as happens if it
+// waits for the server's own lock.
+func (d *Data) formatUnanswered() bool {
+	return d.named() && d.files.ComparesFormats() && !d.files.Compared()
+}
+
+// checkFormat returns an error unless the target of the rollback in v can read the format of the named data, which
+// should be closed by now. The Format hook may take as long as limit.
+func (d *Data) checkFormat(ctx context.Context, v *decide.View, limit time.Duration) error {
 	to := v.TargetVersion(v.Self)
 	err := d.files.ReadableAfterStop(ctx, to, limit)
 	if errors.Is(err, cutoff.ErrAbandoned) {
-		return fmt.Errorf("check the format of the data: %w; repeat the rollback", err)
+		return fmt.Errorf("check the format of the data: %w; repeat the rollback, "+
+			"or use put-back if the hook waits for data that the server never closes", err)
 	}
 	if err != nil {
 		return fmt.Errorf("%s cannot read the data: %w", to, err)

@@ -217,6 +217,56 @@ func TestRollbackIsCalledOffAfterStop(t *testing.T) {
 	}
 }
 
+// Format may wait for the server's lock on the data, which only a deferred call of main releases. The rollback then
+// checks the data after those calls, and does not keep the clients waiting for an answer that cannot come.
+func TestFormatWaitsForDeferredCalls(t *testing.T) {
+	tests := []struct {
+		name        string
+		sameFormat  bool
+		wantStatus  tracking.Status
+		wantVersion string
+	}{
+		{name: "same format", sameFormat: true, wantStatus: tracking.Finished, wantVersion: "1.0.0"},
+		{name: "another format", sameFormat: false, wantStatus: tracking.Failed, wantVersion: "1.1.0"},
+	}
+	for _, tt := range tests {
+		InBubble(t, tt.name, func(t *testing.T) {
+			cluster, _ := clusterWithData(t, func(c *Config) {
+				if c.Started.Identity.Version != "1.1.0" {
+					return
+				}
+				files := *Private[*datafiles.Set](c.Started)
+				if tt.sameFormat {
+					must(t, os.WriteFile(files.Path, []byte("1.0.0"), 0o600))
+				}
+
+				open, closeData := context.WithCancel(t.Context())
+				format := files.Format
+				files.Format = func(path string) (string, error) {
+					<-open.Done()
+					return format(path)
+				}
+				c.Stop = nil
+				c.Started.SetDeferredCalls(nil, func(context.Context) error {
+					closeData()
+					return nil
+				})
+			}, "m1")
+			cluster.Install("1.1.0")
+
+			_, err := cluster.At("m1").Rollback(cluster.Ctx, api.RollbackOptions{})
+			must(t, err)
+			run := cluster.Ends()
+
+			wantEqual(t, "status", run.Status, tt.wantStatus)
+			wantInstalled(t, cluster.Machines["m1"], tt.wantVersion)
+			if !tt.sameFormat {
+				wantContains(t, "final state", run.FinalState, "1.0.0 cannot read the data")
+			}
+		})
+	}
+}
+
 // If the copies of the data cannot be prepared, the turn fails with the cause, and nothing is stopped.
 func TestDataFailTheTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -123,6 +123,8 @@ const RecheckAfter = 2 * time.Second
 type restartProgress struct {
 	stopped   bool // the application is stopped
 	installed bool // the new binary is in place
+
+	checksFormatLater bool // a rollback checks the data only after the deferred calls of main
 }
 
 // installAndRestart drains and stops the application, renames the new binary into place, and starts it. After a failure
@@ -154,7 +156,8 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, prepared du
 		stopErr = t.stop(ctx, v.Run.ID)
 		progress.stopped = true
 	}
-	if err := t.prepareRollbackData(ctx, v, stopErr); err != nil {
+	progress.checksFormatLater = t.checksFormatLater(&v)
+	if err := t.prepareRollbackData(ctx, v, progress, stopErr); err != nil {
 		return t.failInstall(ctx, &v, progress, err)
 	}
 
@@ -232,6 +235,11 @@ func (t *Turn) startInstalled(ctx context.Context, v *decide.View, progress rest
 	if t.c.App.DefersFirst() {
 		progress.stopped = true
 		if err := t.Data.completeRestore(v); err != nil {
+			return t.abortInstalled(ctx, v, progress, splitInstall, err)
+		}
+	}
+	if progress.checksFormatLater {
+		if err := t.Data.checkFormat(ctx, v, t.c.RestartLease); err != nil && ctx.Err() == nil {
 			return t.abortInstalled(ctx, v, progress, splitInstall, err)
 		}
 	}
