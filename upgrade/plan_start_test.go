@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/runstate"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	. "github.com/leaderlast/leaderlast/upgrade"
@@ -24,6 +25,7 @@ type planScene struct {
 	spare int // how many members can stop while the record stays available
 	m1    *Proc
 	stop  func(id string)
+	run   func() runstate.Run // reads the record without m1, which may restart as soon as a start is accepted
 }
 
 // newPlanScene returns a random cluster or fleet.
@@ -35,13 +37,13 @@ func newPlanScene(t *testing.T, random *rand.Rand) planScene {
 			f.Kill(id)
 			f.Rest(20 * time.Second)
 		}
-		return planScene{ids: ids, spare: len(ids) - 1, m1: f.At("m1"), stop: stop}
+		return planScene{ids: ids, spare: len(ids) - 1, m1: f.At("m1"), stop: stop, run: f.Run}
 	}
 
 	f := NewCluster(t, ids...)
 	f.Sim.Lead("m1")
 	stop := func(id string) { stopMember(f, id) }
-	return planScene{ids: ids, spare: (len(ids) - 1) / 2, m1: f.At("m1"), stop: stop}
+	return planScene{ids: ids, spare: (len(ids) - 1) / 2, m1: f.At("m1"), stop: stop, run: f.Machines["m1"].Run}
 }
 
 // A plan is ready exactly if a start with its options and its ID is accepted, and it lists those that take part.
@@ -104,7 +106,7 @@ func compareStartWithPlan(t *testing.T, scene planScene, opt api.CheckOptions) s
 		return refusal.Reason
 	}
 
-	run := scene.m1.StoredRun(t)
+	run := scene.run()
 	if !slices.Equal(plan.Excluded, run.Forgotten) {
 		t.Errorf("the plan excludes %v, and the run %v", plan.Excluded, run.Forgotten)
 	}
