@@ -28,9 +28,11 @@ func TestSuggestionsWork(t *testing.T) {
 		last = first + 299
 	}
 
-	followSeeds(t, first, last, func(t *testing.T, seed uint64) outcome {
-		return Sim{Seed: seed, Maintenance: seed%3 == 0}.run(t, (*world).addFollower)
-	})
+	followSeeds(t, first, last, replayAdvice)
+}
+
+func replayAdvice(t *testing.T, seed uint64) outcome {
+	return Sim{Seed: seed, Maintenance: seed%3 == 0}.run(t, (*world).addFollower)
 }
 
 // A fleet's seed does not repeat its events, so this test belongs to the proof tier.

@@ -75,6 +75,13 @@ var failedSeeds = []failedSeed{
 		shows:    returnsDuringUpgrade,
 	},
 	{
+		cause:    "an upgrade follows a rollback that has stopped halfway",
+		seeds:    []uint64{961496542},
+		replay:   replayAdvice,
+		scenario: scripted(3, abandonRollbackHalfway),
+		shows:    skipsRejectedRelease,
+	},
+	{
 		cause:    "leadership moves while a takeover is written",
 		seeds:    []uint64{1798922349548565695},
 		replay:   replayUpgrades,
@@ -264,6 +271,11 @@ func abandonBadTrial(w *world) {
 func rollBackNextVersion(w *world) {
 	w.once(func() bool { return w.onTrial() != nil }, func() { w.target++ })
 
+	rollBackEachRun(w)
+}
+
+// rollBackEachRun has the operator roll back every finished run, until a rollback has finished.
+func rollBackEachRun(w *world) {
 	next := w.operatorCommand
 	w.operatorCommand = func(run runstate.Run) string {
 		if run.Status == tracking.Finished && w.seen["gone back"] == 0 {
@@ -283,13 +295,19 @@ func abandonBadRollback(w *world) {
 		w.later(2*election, "cancel", func() { w.ask(m.proc, "unstage", func() {}) })
 	})
 
-	next := w.operatorCommand
-	w.operatorCommand = func(run runstate.Run) string {
-		if run.Status == tracking.Finished && w.seen["gone back"] == 0 {
-			return "rollback"
-		}
-		return next(run)
-	}
+	rollBackEachRun(w)
+}
+
+// abandonRollbackHalfway has the operator roll back an upgrade, and give up on that once a member has rolled back. The
+// operator then installs the next version, and rolls that back.
+func abandonRollbackHalfway(w *world) {
+	w.once(func() bool { return w.run.Kind == tracking.KindRollback && w.onTrial() != nil }, func() {
+		m := w.onTrial()
+		w.target++
+		w.later(2*election, "cancel", func() { w.ask(m.proc, "unstage", func() {}) })
+	})
+
+	rollBackEachRun(w)
 }
 
 // loseFirstRestore fails the first attempt to restore a previous binary.

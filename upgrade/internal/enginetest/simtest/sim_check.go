@@ -26,6 +26,7 @@ type record struct {
 	commits  map[string]int       // counts Commit calls by member, run and attempt
 	finished bool                 // the driver's run has finished
 	ran      []string             // versions that ran on all members, the latest last
+	left     []string             // versions that a rollback has begun to leave, and no run has finished with since
 }
 
 // newRecord returns the empty history from which the simulation checks its invariants. Only the oldest version has run

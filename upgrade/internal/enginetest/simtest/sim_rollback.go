@@ -42,8 +42,10 @@ func (w *world) noteRunStart(old, now runstate.Run) {
 	w.ranOnAll(all)
 }
 
+const skipsRejectedRelease = "a rollback skips a release that an earlier one began to leave"
+
 // checkRollbackTarget checks that a new rollback targets the last version that ran on all members before the current
-// one.
+// one, and that no rollback has begun to leave since.
 func (w *world) checkRollbackTarget(now runstate.Run) {
 	if all := w.machines[w.order[0]].Version(); w.allRun(all) {
 		w.ranOnAll(all)
@@ -55,6 +57,11 @@ func (w *world) checkRollbackTarget(now runstate.Run) {
 	}
 	for _, version := range slices.Backward(w.ran) {
 		if version == last {
+			continue
+		}
+		rejected := slices.Contains(w.left, version) && slices.Contains(now.Rejected, version)
+		if rejected && now.Archive.Version != version {
+			w.seen[skipsRejectedRelease]++
 			continue
 		}
 		if now.Archive.Version != version {

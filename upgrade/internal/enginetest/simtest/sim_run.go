@@ -79,6 +79,9 @@ func (w *world) checkSwap(p *process, old, now runstate.Run) {
 		if len(now.Turns) > 0 {
 			w.violate("11: run %s begins with turns", now.ID)
 		}
+		if old.Kind == tracking.KindRollback {
+			w.left = append(w.left, old.From)
+		}
 		if old.GoesBack() {
 			w.checkFollowingRollback(old, now)
 		} else if now.Kind == tracking.KindRollback && p.writer == "" {
@@ -161,6 +164,7 @@ func (w *world) checkEnded(p *process, now runstate.Run) {
 			w.seen["gone back"]++
 		}
 		w.ranOnAll(now.Archive.Version)
+		w.left = slices.DeleteFunc(w.left, func(version string) bool { return version == now.Archive.Version })
 		if p.boot != now.Boot {
 			w.violate("10: %s ends the run and does not coordinate", p.name)
 		}
